@@ -72,7 +72,7 @@ api_admit_marked_producer(struct api_call *c, struct rk_str topic, int32_t parti
 		return true;
 	struct core_partition *p = core_partition(core_topic_named(c->shared->core, topic), partition);
 	struct st_log *log;
-	return p == NULL || !p->mine || core_open(p, &log) != RK_OK || core_admit_producer(p, producer_id, true);
+	return p == NULL || core_open(p, &log) != RK_OK || core_admit_producer(p, producer_id, true);
 }
 
 /* Brokers produce dead letters, which a refusal would lose. */

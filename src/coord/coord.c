@@ -129,7 +129,7 @@ replay_some(struct coord_shard *s)
 
 	rk_assert(p != NULL && s->phase == REPLAYING);
 	if (core_open(p, &log) != RK_OK) {
-		if (p->broken) /* else the disk is full or descriptors are short, and that passes */
+		if (core_broken(p)) /* else the disk is full or descriptors are short, and that passes */
 			fail(s, "the log cannot be opened");
 		return false;
 	}
@@ -505,7 +505,7 @@ coord_find(const struct coord *k, struct rk_str name, struct coord_shard **out)
 	struct coord_shard *s = p == NULL ? NULL : shard_of(k, p);
 	if (s == NULL || core_check_leader(p, -1) != RK_OK || core_stopping(k->all->core))
 		return RK_NOT_COORDINATOR;
-	if (s->phase == FAILED || p->broken)
+	if (s->phase == FAILED || core_broken(p))
 		return RK_COORDINATOR_NOT_AVAILABLE;
 	if (s->phase != ACTIVE)
 		return RK_COORDINATOR_LOAD_IN_PROGRESS;

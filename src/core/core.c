@@ -20,7 +20,6 @@
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
 #include "src/core/dirs/incomplete.h"
-#include "src/core/replication/recopy.h"
 #include "storage/dir/seglist.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
@@ -83,15 +82,15 @@ forget_log(struct core_partition *p)
 	struct st_log *log;
 	enum rk_err err = core_open(p, &log);
 
-	if (p->incomplete) { /* its folder may be gone */
+	if (core_incomplete(p)) { /* its folder may be gone */
 		st_log_abandon(log);
 		p->log = log = NULL;
 	}
-	if (err == RK_NO_SPACE || p->incomplete) { /* it could not be recovered, and deleting it is what makes room */
+	if (err == RK_NO_SPACE || core_incomplete(p)) { /* it could not be recovered, and deleting it is what makes room */
 		(void)!st_dir_discard(core_of(p)->dir[p->dir], p->topic->name, p->index);
 		core_dirs_tick(core_of(p));
 	}
-	if (p->unwritable) /* its files cannot be removed, but a new topic may need its name */
+	if (p->status.health == CORE_UNWRITABLE) /* its files cannot be removed, but a new topic may need its name */
 		(void)!st_deletion_set_aside(core_of(p)->dir[p->dir], p->topic->name, p->index);
 	if (err != RK_OK || log == NULL)
 		return;
@@ -114,7 +113,7 @@ queue_deletion(struct core_partition *p)
 {
 	struct st_dir *d = core_of(p)->dir[p->dir];
 
-	if ((p->log == NULL ? !p->found : st_log_broken(p->log)) || p->broken || p->unwritable || !st_deletion_must_queue(d))
+	if ((p->log == NULL ? !p->found : st_log_broken(p->log)) || core_broken(p) || !st_deletion_must_queue(d))
 		return false;
 	st_deletion_queue(d, p->topic->name, p->index, p->topic->id, p->log, p->topic->rules.file_delete_delay_ms);
 	p->log = NULL;
@@ -159,7 +158,6 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 	}
 	if (p == NULL) {
 		p = core_partition_make(t, r->partition_id);
-		p->mine = true;
 		if (core_assigned_dir(c, r, &dir))
 			core_lies_in(p, dir);
 	}
@@ -167,7 +165,7 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 	core_racks_on_partition(p, view, r);
 	core_lead(p, r);
 	core_refill_soon(p);
-	rk_assert(p->mine && p->partition_epoch == r->partition_epoch);
+	rk_assert(p->partition_epoch == r->partition_epoch);
 }
 
 /* Puts an empty replica in the place of an incomplete one (incomplete.h). */
@@ -185,10 +183,10 @@ replace_partition(struct core_partition *p, const struct meta_view *view, const 
 	core_cached_soon(t->core);
 	core_partition_free(p);
 	p = core_partition_make(t, r->partition_id);
-	p->mine = p->refilling = true;
+	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_REPLACED });
 	core_lies_in(p, dir);
 	take_partition(t, view, r);
-	core_recopy_replaces(p, high);
+	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_FORMER_LOG, .high = high });
 }
 
 static void
@@ -206,7 +204,7 @@ fire_refill(struct rk_timer *timer, int64_t now_ms)
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || !(p->incomplete || p->refilling) || st_dir_failed(c->dir[p->dir]))
+			if (p == NULL || !(core_incomplete(p) || core_refilling(p)) || st_dir_failed(c->dir[p->dir]))
 				continue;
 			core_refill_soon(p);
 			rk_arena_reset(&arena);
@@ -354,7 +352,7 @@ recover(struct core *c)
 			if (p == NULL || !p->found || closed_cleanly(p))
 				continue;
 			done++;
-			if (p->log == NULL && !p->broken)
+			if (p->log == NULL && !core_broken(p))
 				group[count++] = p;
 			if (!rk_limit_reached(RECOVERED_LOGS, count))
 				continue;

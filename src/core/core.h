@@ -19,7 +19,7 @@
 #include "base/env.h"
 #include "base/lately.h"
 #include "base/list.h"
-#include "src/core/replication/reconcile.h"
+#include "src/core/replica/status.h"
 #include "src/meta/meta.h"
 #include "src/meta/mirror.h"
 #include "storage/dir/dir.h"
@@ -76,11 +76,7 @@ struct core_lineage {
 	int32_t served_unclean_epoch;         /* the latest unclean_epoch whose leader may have served; or 0 */
 	int32_t raised_epoch;                 /* of the latest raise (rollback.h) */
 	int32_t source_history; /* a mirror has compared its log with this history of its source (src/mirror/history.c) */
-	struct core_truncation { /* a mirror's latest one (truncation.h) */
-		int64_t offset;
-		int32_t epoch;  /* the leader epoch that it began; 0: there was none */
-		int8_t pending; /* enum kp_truncation */
-	} truncation;
+	struct core_truncation truncation;
 };
 extern const struct core_lineage core_no_lineage;
 
@@ -96,33 +92,19 @@ struct core_partition {
 	int32_t index;
 	int32_t leader; /* node id; -1: none */
 	int32_t leader_epoch, partition_epoch;
-	int32_t min_epoch; /* the leader epoch that its records need (rollback.h) */
+	struct core_status status;
 	int16_t replicas, isr; /* counts */
 	int16_t factor;        /* replicas without those that are being added */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found : 1;        /* its folder was there at start and has not been opened yet */
-	bool mine : 1;         /* this node is a replica */
-	bool reassigned : 1;   /* replicas are being added or removed */
-	bool preferred : 1;    /* its first replica leads it */
 	bool leads : 1;        /* this node does */
 	bool unsynced : 1;     /* wants a sync at the end of this round */
 	bool moved : 1;        /* readers are to be woken at the end of this round */
-	bool broken : 1;       /* a write failed: no append is taken until the node starts anew */
-	bool offline : 1;      /* its directory has failed, or was not there at start */
-	bool writable : 1;     /* core_check_writable has passed */
-	bool unwritable : 1;   /* offline because its folder may not be written; the controller is told (place.c) */
-	bool incomplete : 1;   /* files of its log are missing (incomplete.h) */
-	bool refilling : 1;    /* it replaces an incomplete replica, and must not be elected yet */
-	bool caught_up : 1;    /* it has reached a leader's high watermark as a follower */
 	bool last_sync : 1;    /* core_stop waits for its last sync */
 	bool uncleanable : 1;  /* compacting it failed in this life */
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
-	bool truncating : 1;   /* the leader serves nobody until it has applied the pending truncation */
 	bool branching : 1;    /* src/tier has not recorded the leader's new history, so the log must not become empty */
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
-	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */
-	bool was_in_sync : 1;  /* this process has been in the ISR under a leader (log_report.h) */
-	bool epoch_conceded : 1; /* the controller cannot raise this leader epoch (rollback.h) */
 	bool missed_marker : 1; /* a later transaction has arrived before the marker of an open one (mark.c) */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
@@ -147,6 +129,37 @@ static inline bool
 core_read_only(const struct core_partition *p)
 {
 	return p->topic->mirror != NULL && meta_mirror_read_only(p->topic->mirror->state);
+}
+
+/* It accepts no records until the node restarts. */
+static inline bool
+core_broken(const struct core_partition *p)
+{
+	return p->status.health >= CORE_BROKEN;
+}
+
+static inline bool
+core_offline(const struct core_partition *p)
+{
+	return p->status.health >= CORE_WITHDRAWN;
+}
+
+static inline bool
+core_incomplete(const struct core_partition *p)
+{
+	return p->status.health == CORE_INCOMPLETE || p->status.health == CORE_WITHDRAWN;
+}
+
+static inline bool
+core_refilling(const struct core_partition *p)
+{
+	return p->status.health == CORE_REFILLING || p->status.health == CORE_REFILLED;
+}
+
+static inline bool
+core_truncating(const struct core_partition *p)
+{
+	return p->status.epoch_state == CORE_EPOCH_TRUNCATING;
 }
 
 /* --- the life of it. dirs stay the caller's until core_free; opened[i] says how dirs[i] was found.

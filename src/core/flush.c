@@ -15,7 +15,7 @@ check_partition(const struct core_partition *p)
 	rk_assert(core_of(p)->magic == CORE_MAGIC);
 	rk_assert(!p->leads || p->follow == NULL);
 	rk_assert(p->leads || (p->set == NULL && p->guards == NULL && p->marked == NULL));
-	if (p->log == NULL || p->broken || st_log_broken(p->log))
+	if (p->log == NULL || core_broken(p) || st_log_broken(p->log))
 		return;
 	rk_assert(st_log_start(p->log) <= p->high && p->high <= st_log_end(p->log));
 }
@@ -34,7 +34,7 @@ core_flush(struct core *c)
 		check_partition(p);
 		if (p->unsynced) {
 			p->unsynced = false;
-			if (p->log != NULL && !p->broken)
+			if (p->log != NULL && !core_broken(p))
 				st_log_sync(p->log);
 			if (p->log != NULL && st_log_broken(p->log))
 				core_advance(p); /* its directory failed: nobody will call back */

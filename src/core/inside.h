@@ -9,6 +9,7 @@
 #include "src/core/lease.h"
 #include "src/core/observers.h"
 #include "src/core/problems.h"
+#include "src/core/replica/apply.h"
 #include "src/core/session.h"
 #include "src/core/replication/throttle.h"
 #include "src/core/replication/tiering.h"
@@ -243,8 +244,6 @@ void core_appended(struct core_partition *, int64_t from, uint64_t records, uint
 void core_lead_init(struct core *);
 /* Who leads, in which epoch, with whom: as the record has it, and what follows for everybody who waits. */
 void core_lead(struct core_partition *, const struct kp_partition_record *);
-/* The latest leader epoch whose leader may have lacked committed records. Later leaders continue its history. */
-int32_t core_fork_epoch(const struct core_partition *);
 /* The partition has a new leader epoch, or has become writable or read-only, and this broker leads it. */
 void core_begin_epoch(struct core_partition *);
 /* The partition goes away, with the leading or following of it. The waiters hear err (RK_OK: they are gone already). */
@@ -264,8 +263,6 @@ void core_isr_flush(struct core *);
 bool core_assigned_dir(const struct core *, const struct kp_partition_record *, uint8_t *dir);
 void core_told(struct core_partition *, const struct kp_partition_record *); /* what the metadata says now */
 void core_place(struct core_partition *); /* where it lies has changed: is it as the metadata says? */
-/* Makes the controller write a partition record that changes nothing but this replica's directory, for a moment. */
-void core_place_anew(struct core_partition *);
 uint8_t core_wanted_dir(const struct core_partition *);
 void core_lies_in(struct core_partition *, uint8_t dir); /* from now on; files are the caller's */
 void core_dirs_look(struct core *);       /* has a directory failed? */

@@ -1,6 +1,5 @@
 /* lead.c - leadership: who leads a partition as the metadata has it, and what follows from a change. */
 #include "base/mem.h"
-#include "src/core/broker.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
 #include "src/core/replication/epoch_jump.h"
@@ -111,40 +110,28 @@ take_lineage(struct core_partition *p, const struct kp_partition_record *r)
 	*(struct core_lineage *)p->lineage = l;
 }
 
-int32_t
-core_fork_epoch(const struct core_partition *p)
-{
-	const struct core_broker *leader = core_broker(core_of(p), p->leader);
-	const struct core_lineage *l = p->lineage;
-
-	if (leader == NULL || !leader->reports_losses)
-		return p->leader_epoch;
-	return rk_max(rk_max(l->unclean_epoch, l->restore_epoch), rk_max(l->raised_epoch, l->truncation.epoch));
-}
-
 /* --- changes */
 static void
 note(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core *c = core_of(p);
-	bool leads = r->leader == c->node_id;
+	bool leads = r->leader == c->node_id, fresh = r->leader_epoch != p->leader_epoch;
 
 	rk_assert(c->leaders >= (uint32_t)p->leads);
 	c->leaders += (uint32_t)leads;
 	c->leaders -= (uint32_t)p->leads;
 	p->leads = leads;
 	p->leader = r->leader;
-	p->preferred = r->replicas.len > 0 && r->replicas.at[0] == r->leader;
-	p->epoch_conceded &= p->leader_epoch == r->leader_epoch;
 	p->leader_epoch = r->leader_epoch;
 	p->partition_epoch = r->partition_epoch;
 	take_lineage(p, r);
 	p->replicas = (int16_t)r->replicas.len;
 	p->factor = (int16_t)meta_replication_factor(r);
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
-	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;
-	/* Until the broker has registered, the ISR is that of its previous process. */
-	p->was_in_sync |= c->loaded && !c->cut_off && r->leader >= 0 && core_among(r->isr.at, r->isr.len, c->node_id);
+	if (fresh && core_truncating(p))
+		rk_list_del(&p->jump);
+	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_RECORD, .fresh = fresh,
+	    .in_isr = core_among(r->isr.at, r->isr.len, c->node_id) });
 }
 
 void
@@ -153,7 +140,7 @@ core_begin_epoch(struct core_partition *p)
 	struct core *c = core_of(p);
 
 	rk_assert(p->leads);
-	if (p->truncating) {
+	if (core_truncating(p)) {
 		rk_list_del(&p->jump);
 		rk_list_add(&c->truncations, &p->jump);
 		rk_timer_set(c->timers, &c->truncation_timer, rk_now(c->env));
@@ -214,11 +201,6 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	rk_assert(r->partition_epoch >= p->partition_epoch);
 	rk_assert(r->leader_epoch > p->leader_epoch || r->leader == p->leader);
 	note(p, r);
-	if (newly || !leads) {
-		if (p->truncating)
-			rk_list_del(&p->jump);
-		p->truncating = leads && r->truncation != 0;
-	}
 	if (!leads && p->leader_epoch != before)
 		core_notify_role(p);
 	if (led && !leads)

@@ -259,7 +259,7 @@ core_lease_may_fetch(struct core_partition *p, int32_t client_epoch, bool from_f
 	const struct core *c = core_of(p);
 	struct st_log *log;
 
-	if (!c->lease.expired || c->cut_off || !p->mine || !(p->leads || from_follower))
+	if (!c->lease.expired || c->cut_off || !(p->leads || from_follower))
 		return false;
 	if ((client_epoch != -1 && client_epoch != p->leader_epoch) || core_open(p, &log) != RK_OK)
 		return false;

@@ -76,7 +76,7 @@ size_of(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partitio
 {
 	int64_t bytes = core_bytes_known(p);
 
-	if (bytes >= 0 || p->broken || p->offline)
+	if (bytes >= 0 || core_broken(p) || core_offline(p))
 		return bytes;
 	if (w->looks < LOOKS_MAX && !c->stopping) {
 		w->looks++;
@@ -88,11 +88,29 @@ size_of(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partitio
 	return -1;
 }
 
+/* Counts the partition if replicas are being added or removed. True if its first replica leads it. */
+static bool
+read_assignment(const struct core_partition *p, double *reassigning)
+{
+	struct kp_partition_record r;
+	struct meta_view view;
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, SIZE_MAX);
+	meta_view_begin(core_of(p)->image, &view);
+	bool found = meta_partition(&view, p->topic->id, p->index, &arena, &r);
+	*reassigning += found && (r.adding_replicas.len > 0 || r.removing_replicas.len > 0);
+	bool preferred = found && r.replicas.len > 0 && r.replicas.at[0] == p->leader;
+	meta_view_end(&view);
+	rk_arena_free(&arena);
+	return preferred;
+}
+
 static void
 partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partition *p)
 {
 	int64_t bytes = size_of(c, s, w, p), least = rk_min(core_min_isr(p), p->replicas);
-	bool known = p->log != NULL || !(p->found || p->broken); /* one that was never written is empty */
+	bool known = p->log != NULL || !(p->found || core_broken(p)); /* one that was never written is empty */
 	double start = !known ? RK_NONE : p->log == NULL ? 0 : (double)st_log_start(p->log);
 	struct rk_str index = rk_sheet_number(s, p->index);
 	struct rk_broker_row *all = w->all;
@@ -101,11 +119,11 @@ partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partit
 		*rk_sheet_row(s, log, w->name, index) = (struct rk_log_row){ .size = bytes < 0 ? RK_NONE : (double)bytes,
 			.start = start, .end = p->log == NULL ? 0 : (double)st_log_end(p->log) };
 	all->bytes += (double)rk_max(bytes, 0);
-	all->offline += p->broken;
+	all->offline += core_broken(p);
 	all->unreplicated += p->replicas == 1;
 	w->uncleanable[p->dir]->partitions += p->uncleanable;
 	w->uncleanable[p->dir]->bytes += p->uncleanable ? (double)rk_max(bytes, 0) : 0;
-	all->failed_follows += p->broken && !p->leads;
+	all->failed_follows += core_broken(p) && !p->leads;
 	if (p->follow != NULL && p->follow->source != NULL)
 		w->lag = rk_max(w->lag, p->follow->lag);
 	if (!p->leads)
@@ -114,13 +132,13 @@ partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partit
 	all->under_min_isr += p->isr < least;
 	all->under_min_racks += p->under_min_racks;
 	all->at_min_isr += p->isr == least;
-	all->reassigning += p->reassigned;
+	bool preferred = read_assignment(p, &all->reassigning);
 	if (!w->led || core_check_leader(p, -1) != RK_OK) /* another may lead it by now */
 		return;
 	double high = known && !core_end_unknown(p) ? (double)p->high : RK_NONE;
 	*rk_sheet_row(s, led, w->name, index) = (struct rk_led_row){ .replicas = p->replicas, .isr = p->isr,
 		.lacks = p->isr < p->replicas, .under_min = p->isr < least, .at_min = p->isr == least,
-		.preferred = p->preferred, .high = high, .low = start, .records = high - start };
+		.preferred = preferred, .high = high, .low = start, .records = high - start };
 }
 
 static void

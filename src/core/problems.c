@@ -38,7 +38,7 @@ timed_start(const struct core_partition *p)
 {
 	const struct st_rules *rules = &p->topic->rules;
 
-	if (p->log == NULL || p->broken)
+	if (p->log == NULL || core_broken(p))
 		return INT64_MAX;
 	if (rules->delete_old && rules->retention_ms >= 0)
 		return st_log_start(p->log);
@@ -73,7 +73,7 @@ persists(struct core *c, struct core_problem *x)
 	switch (x->kind) {
 	case CORE_REPLICA_UNWRITABLE:
 	case CORE_REPLICA_FAILED:
-		return p != NULL && p->broken && !c->lost[p->dir];
+		return p != NULL && core_broken(p) && !c->lost[p->dir];
 	case CORE_TOPIC_NOT_CREATED:
 	case CORE_TOPIC_MISSING:
 		return t == NULL;

@@ -77,7 +77,8 @@ core_refill_soon(struct core_partition *p)
 {
 	struct core *c = core_of(p);
 
-	if ((p->refilling || (p->incomplete && p->replicas > 1)) && !c->stopping && c->refill_timer.at_ms == INT64_MAX)
+	if ((core_refilling(p) || (core_incomplete(p) && p->replicas > 1)) && !c->stopping
+	    && c->refill_timer.at_ms == INT64_MAX)
 		rk_timer_set(c->timers, &c->refill_timer, rk_now(c->env) + REFILL_MS);
 }
 

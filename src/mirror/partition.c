@@ -95,7 +95,7 @@ mirror_writable(struct mirror_partition *p)
 {
 	struct st_log *log;
 
-	if (p->at->truncating && p->tries >= 2 * MIRROR_QUIET_TRIES) {
+	if (core_truncating(p->at) && p->tries >= 2 * MIRROR_QUIET_TRIES) {
 		mirror_fail(p, MIRROR_STORAGE, "The leader has not truncated its log yet, and serves no clients until then. If this "
 		    "lasts, check its disk, the free space, and a tiered topic's store. If the store has lost the records, stop "
 		    "the topic, or delete it here to copy it again.");
@@ -107,7 +107,7 @@ mirror_writable(struct mirror_partition *p)
 		return false;
 	}
 	enum rk_err err = core_open(p->at, &log);
-	if (err == RK_OK && (p->at->broken || (log != NULL && st_log_record_epoch(log) == ST_EPOCH_UNREAD)))
+	if (err == RK_OK && (core_broken(p->at) || (log != NULL && st_log_record_epoch(log) == ST_EPOCH_UNREAD)))
 		err = RK_KAFKA_STORAGE_ERROR;
 	if (err != RK_OK)
 		mirror_fail_storage(p, err);

@@ -113,7 +113,7 @@ trim(struct core_partition *p, const struct st_catalog_shard *s)
 {
 	struct st_log *log;
 
-	if (core_open(p, &log) != RK_OK || p->broken || rk_min(p->high, st_log_stable(log)) < s->checkpoint_end
+	if (core_open(p, &log) != RK_OK || core_broken(p) || rk_min(p->high, st_log_stable(log)) < s->checkpoint_end
 	    || !core_raise_start(p, s->checkpoint_start, CORE_DELETE_SEGMENTS))
 		return;
 	RK_RARE("tier: the metadata before a checkpoint is deleted");
@@ -127,7 +127,7 @@ roll(struct core_partition *p, struct tier_checkpoint *k)
 {
 	int64_t start = st_log_start(p->log);
 
-	if (start == k->rolled_start || p->broken || st_log_is_closed(p->log))
+	if (start == k->rolled_start || core_broken(p) || st_log_is_closed(p->log))
 		return;
 	struct st_local_segment s = st_log_segment_at(p->log, start);
 	if (s.active && s.start < start)
@@ -143,7 +143,7 @@ tier_checkpoint_round(struct tier *t, uint32_t shard, struct tier_checkpoint *k)
 	const struct st_catalog_shard *s = &t->catalog.shard[shard];
 	struct core_partition *p = replica_of(t, shard);
 
-	if (p == NULL || p->log == NULL || p->offline)
+	if (p == NULL || p->log == NULL || core_offline(p))
 		return;
 	roll(p, k);
 	if (s->checkpoint_start > st_log_start(p->log) && s->checkpoint_start == k->seen_start && may_shrink(t, p)) {

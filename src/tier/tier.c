@@ -21,10 +21,10 @@ is_outdated(struct tier_replica *r)
 		r->epochs_version = h->version;
 		(void)core_require_epoch(r->at, highest);
 	}
-	if (r->at->epoch_conceded && core_epoch_outdated(r->at))
+	if (r->at->status.epoch_state == CORE_EPOCH_CONCEDED && core_epoch_outdated(r->at))
 		tier_report(r->tier, r, RK_OBJECT_OK, "writes wait, because its records need leader epoch %d, and the controller "
 		    "cannot raise epoch %d. If the cluster metadata was rolled back, run this release on the controllers.",
-		    r->at->min_epoch, r->at->leader_epoch);
+		    r->at->status.min_epoch, r->at->leader_epoch);
 	return core_require_log_epoch(r->at);
 }
 
@@ -40,7 +40,7 @@ run_task(struct tier_replica *r)
 	r->idle.until_ms = 0;
 	if (r->since < 0)
 		r->since = tier_metadata_offset(r->tier);
-	if (core_open(p, &log) != RK_OK || p->broken || is_outdated(r))
+	if (core_open(p, &log) != RK_OK || core_broken(p) || is_outdated(r))
 		return;
 	tier_resume(r);
 	if (p->restoring || !tier_loaded(r->tier, &id))

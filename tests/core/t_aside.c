@@ -196,7 +196,7 @@ START_TEST(a_full_disk_postpones_the_truncation)
 	flow();
 	ck_assert_int_eq(core_end(other("t", 0)), ALL);
 	ck_assert_int_eq(other("t", 0)->high, ALL);
-	ck_assert(!other("t", 0)->broken);
+	ck_assert(!core_broken(other("t", 0)));
 	ck_assert_int_eq(records_set_aside(), 0);
 	both_pass(600);
 	ck_assert_int_eq(core_end(other("t", 0)), 15);
@@ -209,7 +209,7 @@ START_TEST(a_failed_rename_leaves_the_log_usable)
 	leader_loses(15);
 	o.w.fail_rename_after = 0;
 	flow();
-	ck_assert(!other("t", 0)->broken);
+	ck_assert(!core_broken(other("t", 0)));
 	ck_assert_int_eq(core_end(other("t", 0)), ALL);
 	o.w.fail_rename_after = -1;
 	both_pass(600);

@@ -343,7 +343,7 @@ START_TEST(a_placed_folder_is_offline_until_its_topic_can_be_recorded)
 	real_open = world.file_open;
 	world.file_open = open_without_room_for_ids;
 	broker_start();
-	ck_assert(part("rescue", 0)->offline);
+	ck_assert(core_offline(part("rescue", 0)));
 	broker_stop();
 	world.file_open = real_open;
 	broker_start();

@@ -251,7 +251,7 @@ START_TEST(a_returning_follower_needs_no_right_to_list_offsets)
 	rk_arena_free(&a);
 	ck_assert(f->state == CORE_ASKS && q.max_wait_ms == 0); /* the listing follows at once */
 	core_follow_listed(f, false, RK_TOPIC_AUTHORIZATION_FAILED, -1, RK_STR_NULL);
-	ck_assert(!core_follow_checks_start(f));
+	ck_assert(core_follow_may_fetch(f));
 }
 END_TEST
 
@@ -712,7 +712,7 @@ START_TEST(a_failed_checkpoint_after_a_skip_takes_the_follower_offline)
 	flow();
 	both_pass(1500);
 	ck_assert_int_eq(o.w.fail_write_after, -1);
-	ck_assert(p->broken && p->follow->source == NULL);
+	ck_assert(core_broken(p) && p->follow->source == NULL);
 }
 END_TEST
 
@@ -842,7 +842,7 @@ START_TEST(a_start_that_is_checkpointed_during_a_fetch_is_reported)
 	crash_before_start_checkpoint();
 	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
 	other_settle();
-	other("t", 0)->follow->tail_epoch = other("t", 0)->leader_epoch; /* so that the first request is a fetch */
+	other("t", 0)->follow->status.tail_epoch = other("t", 0)->leader_epoch; /* so that the first request is a fetch */
 	send_fetch(&o);
 	struct core_set *s = part("t", 0)->set;
 	const struct core_follower *f = core_set_find(s, 2);
@@ -1048,7 +1048,7 @@ START_TEST(a_damaged_epoch_checkpoint_causes_no_raise)
 	ck_assert(f != NULL && fputs("0\n1\n80 0\n", f) >= 0 && fclose(f) == 0);
 	other_start();
 	ck_assert_int_eq(put(other("t", 0), batch_of(1, b.w.wall_ms)).err, RK_OK);
-	ck_assert_int_eq(other("t", 0)->min_epoch, 0);
+	ck_assert_int_eq(other("t", 0)->status.min_epoch, 0);
 }
 END_TEST
 

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <utime.h>
 #include "src/core/partition/offsets.h"
+#include "src/core/replica/apply.h"
 #include "src/core/replication/log_report.h"
 #include "storage/dir/seglist_in.h"
 #include "storage/dir/pledge.h"
@@ -176,7 +177,7 @@ START_TEST(a_file_that_is_put_back_ends_the_alarm)
 {
 	ck_assert_int_eq(rename(segment(0, ".log"), path_of("saved")), 0);
 	broker_crash();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 	broker_stop();
 	ck_assert_int_eq(rename(path_of("saved"), segment(0, ".log")), 0);
 	broker_start();
@@ -255,7 +256,7 @@ START_TEST(the_original_of_a_compacted_segment_explains_no_loss)
 	ck_assert_int_eq(access(segment(0, ".log.deleted"), F_OK), 0);
 	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
 	broker_crash();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
@@ -298,7 +299,7 @@ START_TEST(the_marker_or_the_seal_is_enough)
 	if (_i == 2)
 		write_file(".kafka_cleanshutdown", "");
 	broker_start();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
@@ -316,7 +317,7 @@ START_TEST(a_loss_is_noticed_without_the_list)
 	remove_all("rookery-segments");
 	for (int i = 0; i < 2; i++) {
 		broker_start();
-		ck_assert(t0()->incomplete);
+		ck_assert(core_incomplete(t0()));
 		ck_assert_int_eq(read_at(base + RECORDS), -1);
 		ck_assert_int_eq(read_at(3 * RECORDS), 3 * RECORDS);
 		ck_assert_int_eq(core_start(t0()), 0);
@@ -340,7 +341,7 @@ START_TEST(a_corrupt_list_counts_until_the_logs_are_loaded)
 	ck_assert_int_eq(st_dir_open(&b.w.env, b.path, &meta, &b.dir, &b.how), RK_OK);
 	st_dir_free(b.dir);
 	broker_start();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
@@ -351,7 +352,7 @@ START_TEST(an_unlisted_file_that_is_put_back_ends_the_alarm)
 	remove_list_and_seal();
 	ck_assert_int_eq(rename(segment(0, ".log"), path_of("saved")), 0);
 	broker_start();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 	broker_stop();
 	ck_assert_int_eq(rename(path_of("saved"), segment(0, ".log")), 0);
 	broker_start();
@@ -380,7 +381,7 @@ START_TEST(a_log_is_listed_before_its_first_use)
 	go_down(true);
 	remove_segment(RECORDS);
 	broker_start();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
@@ -579,7 +580,7 @@ START_TEST(a_doubtful_seglist_is_ignored_and_rebuilt)
 	broker_stop();
 	ck_assert_int_eq(unlink(segment(RECORDS, ".log")), 0);
 	broker_start();
-	ck_assert(t0()->incomplete);
+	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
@@ -631,13 +632,13 @@ START_TEST(a_replica_is_replaced_only_under_another_leader)
 	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
 	accept_loss(ST_ACCEPT_UNREPLICATED);
 	broker_start();
-	ck_assert(t0()->offline && st_pledge_broken(b.dir));
+	ck_assert(core_offline(t0()) && st_pledge_broken(b.dir));
 	ck_assert(rk_uuid_eq(assign_directory(), lost_dir));
 	partition_is(1, 0, -1, others, 0, true);
 	set_eligible(true);
 	pass(1000);
 	broker_crash();
-	ck_assert(t0()->offline && is_there("t-0"));
+	ck_assert(core_offline(t0()) && is_there("t-0"));
 	ck_assert_int_eq(st_pledge_give(b.dir, (struct rk_uuid){{0}}, (struct rk_uuid){{1}}, false), RK_OK);
 
 	struct core_wait fetch = {.wake = wait_again};
@@ -645,9 +646,9 @@ START_TEST(a_replica_is_replaced_only_under_another_leader)
 	partition_is(1, 0, 2, others, 1, true);
 	pass(1000);
 	ck_assert(rk_list_empty(&fetch.link));
-	ck_assert(!t0()->broken && core_end(t0()) == 0 && find("t-0.*-stray/*40.log") != NULL);
+	ck_assert(!core_broken(t0()) && core_end(t0()) == 0 && find("t-0.*-stray/*40.log") != NULL);
 	ck_assert(st_pledge_broken(b.dir));
-	t0()->caught_up = true;
+	(void)core_apply(t0(), &(struct core_event){ .kind = CORE_ON_PROGRESS });
 	pass(1000);
 	ck_assert(!core_misplaced(b.core));
 	set_eligible(false);
@@ -708,7 +709,7 @@ START_TEST(a_replicated_loss_is_accepted_only_without_another_leader)
 	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
 	accept_loss(ST_ACCEPT_ANY);
 	broker_start();
-	ck_assert_int_eq(t0()->incomplete, _i);
+	ck_assert_int_eq(core_incomplete(t0()), _i);
 }
 END_TEST
 
@@ -722,7 +723,7 @@ START_TEST(a_replica_without_a_leader_rebuilds_its_aborted_transactions)
 	broker_stop();
 	ck_assert_int_eq(unlink(segment(RECORDS, ".txnindex")), 0);
 	broker_start();
-	ck_assert(!t0()->offline);
+	ck_assert(!core_offline(t0()));
 	ck_assert_int_eq(st_log_aborted(t0()->log, 0, END, &b.arena, &aborted, &count), RK_OK);
 	ck_assert_int_eq(count, SEGMENTS);
 }

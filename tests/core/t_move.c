@@ -501,7 +501,7 @@ START_TEST(a_directory_that_fails_takes_its_partitions_and_no_others)
 	b.w.fail_sync = false;
 	settle();
 	ck_assert_uint_eq(core_dirs_lost(b.core), 1);
-	ck_assert(q->offline && q->broken && !p->offline);
+	ck_assert(core_offline(q) && core_broken(q) && !core_offline(p));
 	ck_assert_int_eq(put(q, batch_of(1, 1000)).err, RK_KAFKA_STORAGE_ERROR);
 	write_to(p, 2);
 	ck_assert_int_eq(p->high, 40);
@@ -520,7 +520,7 @@ START_TEST(what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew)
 	crash();
 	settle();
 	ck_assert_uint_eq(core_dirs_lost(b.core), 1);
-	ck_assert(part("t", 0)->offline && !part("t", 1)->offline);
+	ck_assert(core_offline(part("t", 0)) && !core_offline(part("t", 1)));
 	ck_assert_int_eq(put(part("t", 0), batch_of(1, 1000)).err, RK_KAFKA_STORAGE_ERROR);
 	ck_assert_int_eq(folders(b.path, "t-0"), 0);
 	ck_assert_uint_eq(wish(), 0);
@@ -560,7 +560,7 @@ START_TEST(a_cancelled_move_does_not_hide_a_source_that_is_unreadable)
 	ck_assert(!st_pledge_broken(dirs[0]));
 	unreadable = true;
 	crash();
-	ck_assert(part("t", 0)->offline && !part("t", 1)->offline);
+	ck_assert(core_offline(part("t", 0)) && !core_offline(part("t", 1)));
 	is_reported_lost();
 	unreadable = false;
 	crash();
@@ -580,7 +580,7 @@ START_TEST(a_move_to_a_directory_that_fails_is_given_up)
 	st_dir_fail(dirs[1], "test");
 	settle();
 	ck_assert(!core_moving(p, &dir, &log));
-	ck_assert(!p->offline);
+	ck_assert(!core_offline(p));
 	write_to(p, 5);
 	ck_assert_int_eq(p->high, 100);
 }
@@ -875,7 +875,7 @@ source_unreadable_for_one_start(void)
 	unreadable = true;
 	crash();
 	turns(3);
-	ck_assert(part("t", 0)->offline);
+	ck_assert(core_offline(part("t", 0)));
 	ck_assert_int_eq(folders(b.path, "-future"), 1);
 	if (part("t", 0)->told == 0)
 		is_reported_lost();
@@ -1044,7 +1044,7 @@ START_TEST(a_moved_folder_keeps_its_journal_until_it_is_recovered)
 	write_to(part("t", 0), 5);
 	move_by_hand();
 	without_recovery(crash);
-	ck_assert(st_dir_failed(dirs[0]) && part("t", 0)->offline);
+	ck_assert(st_dir_failed(dirs[0]) && core_offline(part("t", 0)));
 	crash();
 	ck_assert(st_pledge_broken(dirs[0])); /* this start still sees the move */
 	ck_assert_int_eq(core_end(part("t", 0)), 50);
@@ -1275,7 +1275,7 @@ START_TEST(a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_d
 	unreadable = true;
 	start();
 	ck_assert_int_eq(folders(b.path, "-stray"), 1);
-	ck_assert(part("t", 0)->offline);
+	ck_assert(core_offline(part("t", 0)));
 }
 END_TEST
 

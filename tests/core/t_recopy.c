@@ -443,7 +443,7 @@ START_TEST(a_mirrors_follower_outside_the_isr_copies_only_once)
 			both_pass(1000);
 	}
 	catches_up(1);
-	ck_assert_int_eq(core_recopy_needed_from(p), core_end(p));
+	ck_assert_int_eq(core_needed_from(p), core_end(p));
 }
 END_TEST
 
@@ -487,10 +487,12 @@ START_TEST(a_stopped_mirror_is_judged_like_any_topic)
 {
 	be_away(2 * DAY);
 	struct core_partition *p = other("t", 0);
-	struct rk_str batch = batch_at(9, p->leader_epoch);
+	struct core_event served = { .kind = CORE_ON_SERVED, .offset = 9,
+		.batches = { .any = true, .gap = 4, .gap_end = 9, .horizon_ms = INT64_MAX, .unended = INT64_MAX } };
 	(void)all_of(p);
 	core_mirror_set(p->topic, &(struct meta_mirror_topic){ .state = META_MIRROR_STOPPED });
-	ck_assert_int_eq(core_recopy_judge(p, (const uint8_t *)batch.at, batch.len, 0), CORE_RECOPY_RESTART);
+	struct core_decision d = core_apply(p, &served);
+	ck_assert(d.action == CORE_REWIND && d.rewind.kind == CORE_RECOPY);
 }
 END_TEST
 

@@ -340,7 +340,7 @@ START_TEST(a_leader_alone_raises_the_partition_epoch_through_its_directory)
 	ck_assert_ptr_eq(core_misplaced_take(b.core, &dir), p);
 	ck_assert(rk_uuid_zero(dir));
 	partition_is(1, 0, 1, only, 1, false);
-	ck_assert(!p->unassign && !of(3)->proposed);
+	ck_assert(!p->set->unassigns && !of(3)->proposed);
 }
 END_TEST
 
@@ -353,7 +353,8 @@ START_TEST(without_directories_in_its_record_a_leader_names_its_own)
 	p->told = CORE_DIR_UNTOLD;
 	core_place(p);
 	ck_assert(!core_misplaced(b.core));
-	core_place_anew(p);
+	p->set->unassigns = true;
+	core_place(p);
 	ck_assert_ptr_eq(core_misplaced_take(b.core, &dir), p);
 	ck_assert(rk_uuid_eq(dir, st_dir_id(b.dir)));
 }

@@ -167,16 +167,16 @@ START_TEST(giving_up_needs_proof_and_a_commit)
 	record_truncation(p, RECORDS);
 	core_mirror_set(p->topic, &(struct meta_mirror_topic){ .state = META_MIRROR_STOPPED });
 	pass(2 * PATIENCE_MS);
-	ck_assert(p->truncating);
+	ck_assert(core_truncating(p));
 	attach_store(p);
 	fail_a_read();
 	pass(2 * PATIENCE_MS);
-	ck_assert(p->truncating);
+	ck_assert(core_truncating(p));
 	p->isr = 2; /* a follower that does not fetch */
 	fail_a_read();
 	pass(1000);
 	settle();
-	ck_assert(!p->truncating && core_truncation_hides(p));
+	ck_assert(!core_truncating(p) && core_truncation_hides(p));
 	p->isr = 1;
 	core_advance(p);
 	ck_assert(!core_truncation_hides(p));

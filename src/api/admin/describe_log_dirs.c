@@ -44,7 +44,7 @@ add_part(struct listing *l, struct core_partition *p)
 	struct st_log *log, *future = NULL;
 	uint32_t to = UINT32_MAX;
 
-	if (p == NULL || p->offline || (!(core_moving(p, &to, &future) && to == l->index) && p->dir != l->index)
+	if (p == NULL || core_offline(p) || (!(core_moving(p, &to, &future) && to == l->index) && p->dir != l->index)
 	    || core_open(p, &log) != RK_OK)
 		return;
 	if (l->of != p->topic) {
@@ -169,7 +169,7 @@ measure(struct api_steps *steps)
 	for (uint64_t next = r->place; (t = core_topic_from(steps->call->shared->core, &next)) != NULL; r->place = next) {
 		for (; r->index < t->partitions; r->index++) {
 			struct core_partition *p = t->partition[r->index];
-			if (p == NULL || p->offline || (p->log == NULL ? !p->found : st_log_bytes_known(p->log) >= 0))
+			if (p == NULL || core_offline(p) || (p->log == NULL ? !p->found : st_log_bytes_known(p->log) >= 0))
 				continue;
 			if (!api_steps_more(steps))
 				return api_steps_pause(steps);

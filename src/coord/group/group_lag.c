@@ -63,7 +63,7 @@ end_of(const struct walk *w, const struct coord_offset *o, int64_t *high)
 	struct coord_end *e;
 
 	/* A follower that has not heard yet has 0, and what was committed is past it. */
-	if (p != NULL && p->mine && !p->offline && (p->leads || p->high >= o->offset)) {
+	if (p != NULL && !core_offline(p) && (p->leads || p->high >= o->offset)) {
 		if (p->noted == NULL)
 			p->noted = rk_new(struct coord_trail);
 		coord_trail_note(p->noted, p->high, w->now_ms);

@@ -157,8 +157,8 @@ sit(struct coord_seat *t)
 	rk_assert(t->queue == NULL);
 	if (err == RK_OK)
 		err = core_stopping(core) ? RK_NOT_LEADER_OR_FOLLOWER : core_check_leader(p, -1);
-	if (err != RK_OK || t->failed != RK_OK || p->offline)
-		return err != RK_OK ? err : p->offline ? RK_KAFKA_STORAGE_ERROR : t->failed;
+	if (err != RK_OK || t->failed != RK_OK || core_offline(p))
+		return err != RK_OK ? err : core_offline(p) ? RK_KAFKA_STORAGE_ERROR : t->failed;
 	if (coord_queue_find(s->home, s->name, t->topic, t->partition) == NULL
 	    && !admit(s->home, s->name->text, sizeof(struct coord_queue), RK_GROWTH_RUNNING))
 		return RK_REPLICA_NOT_AVAILABLE; /* which share consumers retry */

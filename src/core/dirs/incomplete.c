@@ -7,22 +7,6 @@
 
 enum { PROBED_FILES = 512 }; /* in one call */
 
-static bool
-another_leads(const struct core_partition *p)
-{
-	return p->leader >= 0 && !p->leads;
-}
-
-static bool
-may_give_up(const struct core_partition *p, const struct st_missing *m)
-{
-	if (core_of(p)->loaded || p->log != NULL)
-		return false;
-	if (!m->records && (p->replicas <= 1 || p->leader < 0))
-		return true;
-	return p->replicas <= 1 ? m->accepted != ST_ACCEPT_NONE : m->accepted == ST_ACCEPT_ANY && !another_leads(p);
-}
-
 static void
 give_up(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
 {
@@ -59,9 +43,8 @@ withdraw(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
 	    "and is then replicated again. If the partition has no leader, see \"Missing segments\" in doc/recovery.md.",
 	    st_dir_path(d), p->topic->name.at, p->index, m->text);
 	st_pledge_break(d, "a log is incomplete");
-	if (m->readable && !core_of(p)->loaded && !core_of(p)->clean[p->dir] && !another_leads(p))
+	if (m->readable && !core_of(p)->loaded && !core_of(p)->clean[p->dir] && (p->leader < 0 || p->leads))
 		(void)!core_open(p, &log); /* recovery finds its end, which the election needs */
-	p->offline = true;
 	if (core_of(p)->loaded && !core_of(p)->has_directories) /* this metadata.version cannot mark a single replica */
 		st_dir_fail(d, "a log is incomplete");
 }
@@ -72,17 +55,17 @@ examine(struct core_partition *p)
 	struct st_dir *d = core_of(p)->dir[p->dir];
 	struct st_missing m;
 
-	if (p->incomplete || p->offline || !st_seglist_missing(d, p->topic->name, p->index, &m))
+	if (core_incomplete(p) || core_offline(p) || !st_seglist_missing(d, p->topic->name, p->index, &m))
 		return;
-	if (may_give_up(p, &m)) {
+	enum core_action action = core_apply(p, &(struct core_event){ .kind = CORE_ON_MISSING_FILES, .missing = {
+	    .records = m.records, .untouched = !core_of(p)->loaded && p->log == NULL,
+	    .accepted = m.accepted != ST_ACCEPT_NONE, .accepted_if_replicated = m.accepted == ST_ACCEPT_ANY } }).action;
+	if (action == CORE_GIVE_UP) {
 		give_up(p, d, &m);
 		return;
 	}
-	if (p->replicas > 1)
-		withdraw(p, d, &m);
-	else
-		keep_read_only(p, d, &m);
-	p->broken = p->incomplete = true;
+	(action == CORE_WITHDRAW ? withdraw : keep_read_only)(p, d, &m);
+	core_fail(p, action == CORE_WITHDRAW ? CORE_WITHDRAWN : CORE_INCOMPLETE);
 	p->unsynced = false;
 	core_move_drop(p);
 	core_problem_replica(p, CORE_REPLICA_FAILED, RK_KAFKA_STORAGE_ERROR,
@@ -125,27 +108,20 @@ bool
 core_incomplete_step(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core *c = core_of(p);
-	bool in_isr = core_among(r->isr.at, r->isr.len, c->node_id);
-	bool in_elr = core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, c->node_id);
+	struct core_event e = { .kind = CORE_ON_REFILL_TIMER, .in_isr = core_among(r->isr.at, r->isr.len, c->node_id),
+		.in_elr = core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, c->node_id),
+		.reported_lost = !c->has_directories || p->told == CORE_DIR_LOST };
+	enum core_action action = core_apply(p, &e).action;
 
-	if (!p->incomplete) {
-		/* Without a leader, it must be a candidate for an unclean election like any follower that lags. */
-		p->refilling = in_elr || !(p->caught_up || p->leads || (p->leader < 0 && !in_isr));
-		if (!p->refilling) {
-			rk_list_del(&p->place);
-			core_place(p);
-		}
-		return false;
-	}
-	if (c->cut_off || !another_leads(p) || (c->has_directories && p->told != CORE_DIR_LOST))
-		return false;
-	if (in_isr && c->has_directories && rk_list_empty(&p->place)) /* the leader has added it again, after an old fetch */
-		rk_list_add(&c->misplaced, &p->place);
-	if (in_isr)
-		return false;
-	if (in_elr)
+	if (action == CORE_REPORT_DIR && !core_incomplete(p)) {
+		rk_list_del(&p->place);
+		core_place(p);
+	} else if (action == CORE_REPORT_DIR && c->has_directories && rk_list_empty(&p->place)) {
+		rk_list_add(&c->misplaced, &p->place); /* although the metadata has it as lost already */
+	} else if (action == CORE_REPLACE && e.in_elr) {
 		st_pledge_break(c->dir[p->dir], "an incomplete replica is replaced");
-	return true;
+	}
+	return action == CORE_REPLACE;
 }
 
 void

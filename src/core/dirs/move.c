@@ -414,8 +414,8 @@ step(struct core *c, struct core_move *m)
 	struct st_log *from;
 	int64_t copied = 0, now = rk_now(c->env), rate = throttle(c);
 
-	if (p->broken || m->not_before_ms > now)
-		return !p->broken;
+	if (core_broken(p) || m->not_before_ms > now)
+		return !core_broken(p);
 	if (!core_cleaner_pause(p))
 		return false; /* the end of its round wakes us */
 	enum rk_err err = core_open(p, &from);
@@ -551,7 +551,7 @@ inherit(struct core_move *m)
 		    "The partition is offline on this broker. Check the disk, then restart the node.", p->topic->name.at, p->index,
 		    st_dir_path(c->dir[m->dir]), rk_err_name(err));
 		st_log_free(m->log);
-		p->broken = p->offline = true;
+		core_fail(p, CORE_OFFLINE);
 		free_move(m);
 		return;
 	}
@@ -582,7 +582,7 @@ suspend(struct core_move *m)
 	rk_say(RK_ERROR, "%s-%d was being moved to %s from a log directory that cannot be read. The partition is offline on "
 	    "this broker, and the partial copy is kept. Repair that directory and restart the node.", p->topic->name.at,
 	    p->index, st_dir_path(core_of(p)->dir[m->dir]));
-	p->broken = p->offline = true;
+	core_fail(p, CORE_OFFLINE);
 	core_place(p);
 }
 
@@ -671,7 +671,7 @@ core_move(struct core *c, struct rk_str topic, int32_t index, struct rk_str path
 			core_preferred_set(&c->preferred, topic, index, (uint8_t)d);
 		return err;
 	}
-	if (p->broken || core_open(p, &log) != RK_OK)
+	if (core_broken(p) || core_open(p, &log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
 	if (p->dir != d && conf_cordoned(c->conf, st_dir_path(c->dir[d])))
 		return RK_INVALID_REPLICA_ASSIGNMENT;

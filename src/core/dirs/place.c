@@ -9,6 +9,7 @@
  * then treats it like a replica in a failed directory, until its real directory is reported. */
 #include "src/core/dirs/promised.h"
 #include "base/logging/rare.h"
+#include "src/core/replication/replica.h"
 #include "storage/dir/inventory.h"
 
 static const struct rk_uuid lost_dir = {.id[15] = 2}; /* DirectoryId.LOST */
@@ -69,8 +70,8 @@ core_wanted_dir(const struct core_partition *p)
 static bool
 is_lost(const struct core_partition *p)
 {
-	return p->unwritable || p->incomplete || p->refilling
-	    || (p->offline && (p->told < core_of(p)->dirs ? !st_dir_failed(core_of(p)->dir[p->told])
+	return p->status.health == CORE_UNWRITABLE || core_incomplete(p) || core_refilling(p)
+	    || (core_offline(p) && (p->told < core_of(p)->dirs ? !st_dir_failed(core_of(p)->dir[p->told])
 		: p->told == CORE_DIR_NONE && !st_dir_failed(core_of(p)->dir[p->dir])));
 }
 
@@ -84,9 +85,9 @@ must_tell(const struct core_partition *p, uint8_t want)
 		return p->told == CORE_DIR_NONE && want == p->dir && !rk_uuid_zero(st_dir_id(d));
 	if (is_lost(p)) /* no other replica can take over from a single one */
 		return core_of(p)->has_directories && p->told != CORE_DIR_LOST && p->replicas > 1;
-	if (p->unassign && core_of(p)->has_directories)
-		return !p->offline;
-	return p->told != CORE_DIR_UNTOLD && p->told != want && !p->offline;
+	if (p->set != NULL && p->set->unassigns && core_of(p)->has_directories)
+		return !core_offline(p);
+	return p->told != CORE_DIR_UNTOLD && p->told != want && !core_offline(p);
 }
 
 void
@@ -103,13 +104,6 @@ core_place(struct core_partition *p)
 }
 
 void
-core_place_anew(struct core_partition *p)
-{
-	p->unassign = true;
-	core_place(p);
-}
-
-void
 core_told(struct core_partition *p, const struct kp_partition_record *r)
 {
 	uint8_t told = told_by(core_of(p), r);
@@ -117,7 +111,8 @@ core_told(struct core_partition *p, const struct kp_partition_record *r)
 	if (told != p->told)
 		rk_list_del(&p->place);
 	p->told = told;
-	p->unassign &= r->partition_epoch == p->partition_epoch;
+	if (p->set != NULL && r->partition_epoch != p->partition_epoch)
+		p->set->unassigns = false;
 	core_place(p);
 	core_move_soon(p); /* it may have waited for this */
 }
@@ -132,7 +127,7 @@ core_misplaced_take(struct core *c, struct rk_uuid *dir)
 	rk_list_del(&p->place);
 	rk_list_add(&c->placing, &p->place);
 	uint8_t want = core_wanted_dir(p);
-	*dir = p->unassign && p->told == want ? (struct rk_uuid){ 0 } : st_dir_id(c->dir[want]);
+	*dir = p->set != NULL && p->set->unassigns && p->told == want ? (struct rk_uuid){ 0 } : st_dir_id(c->dir[want]);
 	if (is_lost(p))
 		*dir = lost_dir;
 	return p;
@@ -165,7 +160,7 @@ core_misplaced_again(struct core *c)
 static void
 take_offline(struct core_partition *p)
 {
-	p->broken = p->offline = true;
+	core_fail(p, CORE_OFFLINE);
 	p->unsynced = false;
 	core_place(p);
 	core_wake_all(p, RK_KAFKA_STORAGE_ERROR);
@@ -175,17 +170,16 @@ enum rk_err
 core_check_writable(struct core_partition *p)
 {
 	struct st_dir *d = core_of(p)->dir[p->dir];
-	enum rk_err err = p->writable ? RK_OK : st_dir_check_writable(d, p->topic->name, p->index);
+	enum rk_err err = st_dir_check_writable(d, p->topic->name, p->index);
 
 	rk_assert(p->found && p->log == NULL);
-	p->writable = err == RK_OK;
 	if (err != RK_KAFKA_STORAGE_ERROR)
 		return RK_OK; /* opening the log meets the other errors again */
 	RK_RARE("recovery: a replica's folder cannot be written");
 	rk_say(RK_ERROR, "The replica %s-%d is offline on this broker, because its files in %s cannot be read and "
 	    "written. Give the folder to the user that runs this node (chown -R, chmod -R u+rwX), check that its disk is "
 	    "mounted read-write, and restart the node.", p->topic->name.at, p->index, st_dir_path(d));
-	p->broken = p->offline = p->unwritable = true;
+	core_fail(p, CORE_UNWRITABLE);
 	core_problem_replica(p, CORE_REPLICA_UNWRITABLE, err,
 	    "is offline on this broker, because the user that runs it cannot read and write the replica's files");
 	rk_list_del(&p->place);
@@ -209,7 +203,7 @@ lose(struct core *c, uint32_t d)
 			if (p == NULL)
 				continue;
 			core_move_lost(p, (uint8_t)d);
-			if (p->dir != d || p->offline)
+			if (p->dir != d || core_offline(p))
 				continue;
 			take_offline(p);
 			count++;
@@ -251,7 +245,7 @@ core_missing_look(struct core *c)
 	for (struct core_topic *t = missing ? core_topics_walk(c, NULL) : NULL; t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || p->found || p->log != NULL || p->offline || !is_elsewhere(c, p))
+			if (p == NULL || p->found || p->log != NULL || core_offline(p) || !is_elsewhere(c, p))
 				continue;
 			take_offline(p);
 			count++;

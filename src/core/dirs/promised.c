@@ -57,7 +57,7 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 		return;
 	/* That leaves the journal and both inventories as they are for the next start. */
 	st_dir_fail(from, "its journal has records of a partition whose folder was moved manually and could not be recovered");
-	p->broken = p->offline = true;
+	core_fail(p, CORE_OFFLINE);
 }
 
 /* A folder that no log directory knew at a clean shutdown, as in the procedure for .cut files in doc/recovery.md. */
@@ -88,7 +88,7 @@ check_identity(struct check *k, struct core_partition *p)
 	if (err != RK_OK) {
 		if (core_check_writable(p) == RK_OK)
 			st_dir_fail(d, "the topic ID of a partition cannot be read");
-		p->broken = p->offline = true;
+		core_fail(p, CORE_OFFLINE);
 		return;
 	}
 	if (rk_uuid_zero(id))
@@ -112,10 +112,10 @@ check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
 	struct check *k = arg;
 	struct core_partition *p = core_partition(core_topic_of(k->core, topic_id), index);
 
-	if (p != NULL && p->found && !p->offline && p->dir != k->dir
+	if (p != NULL && p->found && !core_offline(p) && p->dir != k->dir
 	    && !st_inventory_has(k->core->dir[p->dir], topic_id, index))
 		check_identity(k, p); /* before recover_moved opens it */
-	if (p != NULL && p->offline)
+	if (p != NULL && core_offline(p))
 		return;
 	if (p != NULL && has_folder(p) && p->dir == k->dir) {
 		p->visit = k->done;
@@ -174,7 +174,7 @@ keep_former_end(const struct core_partition *p)
 	const struct core *c = core_of(p);
 	struct st_found f;
 
-	if (p->log != NULL || !(p->found || p->offline)
+	if (p->log != NULL || !(p->found || core_offline(p))
 	    || (p->found && st_dir_lookup(c->dir[p->dir], p->topic->name, p->index, &f) && f.recovery_point >= 0))
 		return;
 	for (uint32_t d = 0; d < c->dirs; d++)
@@ -187,7 +187,7 @@ core_inventory_forget(const struct core_partition *p)
 	struct core *c = core_of(p);
 
 	for (uint32_t d = 0; d < c->dirs; d++) {
-		if (c->dirs > 1 && (has_folder(p) || p->offline))
+		if (c->dirs > 1 && (has_folder(p) || core_offline(p)))
 			st_inventory_remove_elsewhere(c->dir[d], p->topic->id, p->index);
 		if (st_dir_take_missing(c->dir[d], p->topic->name, p->index) >= 0)
 			core_dirs_tick(c); /* writes the checkpoint */
@@ -228,7 +228,7 @@ adopt(struct core_partition *p)
 	rk_say(RK_ERROR, "The folder of %s-%d in %s has no topic ID, and cannot be registered (%s). The partition is "
 	    "offline on this broker. Free some space or repair the disk, then restart the node.", p->topic->name.at,
 	    p->index, st_dir_path(d), rk_err_text(err));
-	p->broken = p->offline = true;
+	core_fail(p, CORE_OFFLINE);
 	core_place(p);
 	return false;
 }
@@ -248,14 +248,14 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 			struct core_partition *p = t->partition[i];
 			if (p == NULL)
 				continue;
-			if (p->found && !p->offline && p->visit != k.done)
+			if (p->found && !core_offline(p) && p->visit != k.done)
 				check_identity(&k, p);
 			keep_former_end(p);
-			if (p->offline)
+			if (core_offline(p))
 				core_place(p);
 			else if (p->found)
 				st_seglist_adopt(c->dir[p->dir], t->name, p->index, &t->rules);
-			if (p->offline || p->visit == k.done)
+			if (core_offline(p) || p->visit == k.done)
 				continue;
 			if (!has_folder(p))
 				check_absent(&k, p, view);

@@ -21,8 +21,8 @@ may_append(const struct core_partition *p, const struct core_append *a)
 		return RK_INVALID_TOPIC_EXCEPTION;
 	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	if (p->broken || core_of(p)->stopping)
-		return p->broken ? RK_KAFKA_STORAGE_ERROR : RK_NOT_LEADER_OR_FOLLOWER;
+	if (core_broken(p) || core_of(p)->stopping)
+		return core_broken(p) ? RK_KAFKA_STORAGE_ERROR : RK_NOT_LEADER_OR_FOLLOWER;
 	/* Markers still end the transactions of a topic that has moved to another cluster. */
 	if (core_read_only(p) || (core_conf(p)->mirror_read_only && !a->own))
 		return RK_POLICY_VIOLATION;
@@ -256,7 +256,7 @@ core_delete_records(struct core_partition *p, int64_t offset, int64_t *low)
 	*low = -1;
 	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	if (core_open(p, &log) != RK_OK || p->broken)
+	if (core_open(p, &log) != RK_OK || core_broken(p))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (core_read_only(p) || (p->topic->rules.compact && !p->topic->rules.delete_old))
 		return RK_POLICY_VIOLATION;

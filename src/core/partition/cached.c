@@ -76,7 +76,7 @@ core_cached_drain(struct core *c)
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || p->log == NULL || p->broken)
+			if (p == NULL || p->log == NULL || core_broken(p))
 				continue;
 			if (t->conf->write_caching)
 				drained &= ~(UINT64_C(1) << p->dir);

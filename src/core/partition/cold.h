@@ -12,7 +12,7 @@ enum { CORE_COLD_AT_ONCE = 16 };
 static inline bool
 core_is_cold(const struct core_partition *p)
 {
-	return !p->broken && (p->log == NULL ? p->found : !st_log_has_producers(p->log));
+	return !core_broken(p) && (p->log == NULL ? p->found : !st_log_has_producers(p->log));
 }
 
 /* The next retention check leaves its log open, as if it had been written to. */

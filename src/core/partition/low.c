@@ -65,7 +65,7 @@ core_lows_look(struct core_partition *p)
 		return;
 	int64_t low = core_low(p);
 	/* Neither kept nor about to be: the disk is full, or has failed. */
-	bool lost = p->broken || (p->log != NULL && st_log_start_kept(p->log) < st_log_start(p->log)
+	bool lost = core_broken(p) || (p->log != NULL && st_log_start_kept(p->log) < st_log_start(p->log)
 				     && !st_log_start_waits(p->log));
 
 	rk_list_each_safe(&p->lows, m, n)

@@ -397,11 +397,11 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 		return err;
 	/* An equal marker that waits for its commit precedes the open transaction, and so does not end it. */
 	bool ongoing = in_transaction(p, in->producer_id) != NULL;
-	if (!ongoing && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0) {
+	if (!ongoing && !c->stopping && !core_broken(p) && (*need = waits_already(p, in)) >= 0) {
 		RK_RARE("txn: a repeated marker waits for the first copy");
 		return RK_OK;
 	}
-	if (m->repeats && !c->stopping && !p->broken && is_in_log(p, in)) {
+	if (m->repeats && !c->stopping && !core_broken(p) && is_in_log(p, in)) {
 		if (p->high < core_end(p)) /* its offset is unknown, and an earlier leader may have left it uncommitted */
 			note(p, in, *need = core_end(p));
 		return *need < 0 && core_isr_insufficient(p) ? RK_NOT_ENOUGH_REPLICAS : RK_OK;
@@ -434,7 +434,7 @@ mark_one(struct core_marks *m, struct rk_str topic, const marker_in *in, row *o,
 	enum rk_err err = RK_UNKNOWN_TOPIC_OR_PARTITION;
 	int64_t need = -1;
 
-	if (p != NULL && p->mine && !p->offline) {
+	if (p != NULL && !core_offline(p)) {
 		bool opens = opens_files(p);
 		err = opens && *opened >= CORE_COLD_AT_ONCE ? RK_NOT_LEADER_OR_FOLLOWER : append(p, in, m, &need);
 		*opened += opens && !opens_files(p);

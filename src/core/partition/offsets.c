@@ -105,24 +105,23 @@ truncate_aside(struct core_partition *p, const struct core_rewind *r, int64_t *a
 	return b.epochs == NULL ? RK_KAFKA_STORAGE_ERROR : st_log_rebuild_aside(p->log, &b, aside_bytes);
 }
 
-/* The functions of the kinds change only the log. A leader's caller writes its own log line. */
+/* The functions of the kinds change only the log. With aside_bytes NULL, they delete the records. A leader's caller
+ * writes its own log line. */
 static enum rk_err
 truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
-	int64_t end = st_log_end(p->log), committed = rk_max(p->high, p->opened_end);
+	int64_t end = st_log_end(p->log);
 	enum rk_err err;
 
-	if (p->leads)
-		return truncate_aside(p, r, aside_bytes);
-	bool epochless = r->offset <= st_log_start(p->log) && st_log_local_start(p->log) == end
-	    && st_log_record_epoch(p->log) == -1; /* see core_replica_view */
-	if (epochless || rk_max(r->offset, st_log_start(p->log)) >= rk_min(committed, end)) {
+	if (aside_bytes == NULL) {
 		err = st_log_truncate(p->log, r->offset);
 		if (err == RK_OK && r->offset < end && !r->quiet)
 			core_log_truncated(p, end);
 		return err;
 	}
 	err = truncate_aside(p, r, aside_bytes);
+	if (p->leads)
+		return err;
 	if (err != RK_OK)
 		return postponed(p, r->offset, err);
 	report_truncated_aside(p, r->offset, end);
@@ -147,23 +146,6 @@ restart_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 	return RK_OK;
 }
 
-/* A leader that continues this replica's history had all its committed records, so only DeleteRecords or retention can
- * have removed them. Otherwise the topic's own deletions must explain their absence. */
-static bool
-deleted_on_purpose(struct core_partition *p)
-{
-	const struct st_rules *rules = &p->topic->rules;
-	const struct conf_topic *conf = p->topic->conf; /* a mirror's rules lack the limits that its source applies */
-
-	if (!rules->tiered && st_log_record_epoch(p->log) >= core_fork_epoch(p)) /* a store can lose segments */
-		return true;
-	if ((rules->delete_old && conf->retention_bytes >= 0) || st_log_was_trimmed(p->log))
-		return true;
-	if (rules->delete_old && st_log_expired(p->log, conf->retention_ms, rk_wall(core_of(p)->env)))
-		return true;
-	return st_log_start(p->log) == st_log_end(p->log);
-}
-
 static enum rk_err
 skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
@@ -172,7 +154,7 @@ skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside
 	enum rk_err err;
 
 	rk_assert(r->offset >= end && !p->leads);
-	if (deleted_on_purpose(p)) {
+	if (aside_bytes == NULL) {
 		err = st_log_restart(p->log, r->offset);
 		if (err == RK_NO_SPACE) /* makes room for the next attempt, since a follower does not apply retention.ms */
 			(void)core_raise_start(p, end, CORE_DELETE_SEGMENTS);
@@ -191,19 +173,6 @@ skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside
 	return RK_OK;
 }
 
-/* True unless the new history has the local records, or has probably deleted them on purpose. */
-static bool
-rebuild_drops_records(struct core_partition *p, const struct core_rewind *r)
-{
-	int64_t end = st_log_end(p->log);
-
-	if (st_log_local_start(p->log) == end)
-		return false;
-	if (p->leads || end <= r->remote_start)
-		return p->leads || !deleted_on_purpose(p);
-	return end > r->offset || st_epochs_at(r->epochs, end - 1) != st_log_record_epoch(p->log);
-}
-
 static enum rk_err
 rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
@@ -213,8 +182,8 @@ rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 
 	rk_assert(r->remote_start <= r->offset);
 	if (r->remote_start == r->offset)
-		return first < end ? st_log_restart_aside(p->log, r->offset, aside_bytes) : st_log_restart(p->log, r->offset);
-	if (!rebuild_drops_records(p, r))
+		return aside_bytes == NULL ? st_log_restart(p->log, r->offset) : st_log_restart_aside(p->log, r->offset, aside_bytes);
+	if (aside_bytes == NULL)
 		return st_log_rebuild(p->log, b.start, b.end, b.epochs, b.producers);
 	enum rk_err err = st_log_rebuild_aside(p->log, &b, aside_bytes);
 	if (err == RK_OK && !p->leads)
@@ -228,7 +197,7 @@ static enum rk_err
 recopy_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
 	int64_t end = st_log_end(p->log);
-	bool keeps = p->isr < 2 || p->follow->electable || !p->topic->rules.compact;
+	bool keeps = aside_bytes != NULL;
 	enum rk_err err = keeps ? st_stale_restart(p->log, r->offset, aside_bytes) : st_log_restart(p->log, r->offset);
 
 	if (err == RK_OK)
@@ -259,15 +228,20 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 	int64_t aside_bytes = 0;
 
 	rk_assert(r.offset >= 0 && r.kind < rk_countof(change));
-	rk_assert(!p->leads || p->restoring || p->truncating || core_read_only(p));
-	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
+	rk_assert(!p->leads || p->restoring || core_truncating(p) || core_read_only(p));
+	enum rk_err err = core_broken(p) ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
 	if (err != RK_OK)
 		return err;
 	int64_t end = st_log_end(log);
 	bool removes = r.kind != CORE_TRUNCATE || r.offset < end;
 	if (removes)
 		core_notify_before_rewind(p, r.kind == CORE_TRUNCATE ? r.offset : 0);
-	err = change[r.kind](p, &r, &aside_bytes);
+	struct core_event e = { .kind = CORE_ON_REWIND, .rewind = &r, .offset = end,
+		.epoch = r.epochs == NULL || end == 0 ? -1 : st_epochs_at(r.epochs, end - 1) };
+	err = change[r.kind](p, &r, core_apply(p, &e).action == CORE_DELETE ? NULL : &aside_bytes);
+	e.kind = CORE_ON_REWOUND;
+	e.err = err;
+	(void)core_apply(p, &e);
 	if (err == RK_OK && !removes && st_log_end(log) == end)
 		return RK_OK;
 	rk_assert(err != RK_OK || st_log_end(log) <= r.offset);
@@ -278,12 +252,10 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 		c->set_aside_bytes += (uint64_t)aside_bytes;
 	if (p->leads)
 		reset_leader(p);
-	else if (p->follow != NULL)
-		p->follow->lacks_producers = true;
 	core_dirty(p);
 	core_dirs_tick(c);
 	core_advance(p);
-	return err == RK_OK && p->broken ? RK_KAFKA_STORAGE_ERROR : err; /* a checkpoint may have failed the directory */
+	return err == RK_OK && core_broken(p) ? RK_KAFKA_STORAGE_ERROR : err; /* a checkpoint may have failed the directory */
 }
 
 enum rk_err
@@ -312,17 +284,12 @@ core_cuts_remote(const struct core_partition *p, int64_t offset)
 enum rk_err
 core_rewind_tiered(struct core_partition *p, struct core_rewind r)
 {
-	bool electable = !p->leads && p->follow->electable, remote = r.kind == CORE_TRUNCATE && core_cuts_remote(p, r.offset);
-	/* After a restart the high watermark may be old. That matters only to a log from before a restore. */
-	bool predates_restore = p->lineage->restore_epoch > 0 && p->log != NULL
-	    && st_log_record_epoch(p->log) < p->lineage->restore_epoch;
-	bool drops_committed = r.kind == CORE_TRUNCATE ? r.offset < p->high || predates_restore : r.kind != CORE_RECOPY;
-	bool asks_leader = electable && drops_committed && core_start(p) < core_end(p);
+	bool remote = r.kind == CORE_TRUNCATE && core_cuts_remote(p, r.offset);
 	enum rk_err err = remote ? RK_NOT_FOUND : RK_OK;
 
-	if (p->tier != NULL && !p->broken && (remote || asks_leader))
-		err = core_of(p)->tiering->prepare_rewind(p, &r, asks_leader);
-	if (err == RK_NOT_FOUND && !p->leads && !electable) /* it empties its log, and copies the leader's again */
+	if (p->tier != NULL && !core_broken(p) && (remote || r.asks_leader))
+		err = core_of(p)->tiering->prepare_rewind(p, &r, r.asks_leader);
+	if (err == RK_NOT_FOUND && r.may_empty)
 		err = RK_OK;
 	return err == RK_OK ? core_rewind(p, r) : err;
 }
@@ -344,7 +311,7 @@ delete_segments(struct core_partition *p, int64_t wall_ms)
 	struct core *c = core_of(p);
 	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
 
-	if (p->log == NULL || p->broken || c->stopping)
+	if (p->log == NULL || core_broken(p) || c->stopping)
 		return;
 	check_offsets(p);
 	int64_t start = st_log_start(p->log);

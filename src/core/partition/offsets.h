@@ -1,41 +1,12 @@
 /* offsets.h - the only code that changes a partition's high watermark or log start, or shortens or replaces its log.
  *
- * Callers decide what to do; these functions do it, and update everything that depends on the offsets. Unless the log
+ * replica/step.c decides; these functions do it, and update everything that depends on the offsets. Unless the log
  * is broken, each of them leaves log start <= high watermark <= log end. Only core_rewind lowers any of the three.
  * tools/tidy forbids these changes in other files. */
 #ifndef CORE_OFFSETS_H
 #define CORE_OFFSETS_H
 #include "src/core/core.h"
 
-struct st_epochs;
-
-/* "Set aside" means saved in .cut files (storage/integrity/aside.h). A follower cannot tell an unclean election that
- * happened while it was down from a leader that lost records, so it sets records aside in both cases. */
-enum core_rewind_kind {
-	/* Removes the records from offset on, and a leader epoch that has no record. Records that may have been committed are
-	 * set aside; a leader sets all aside. The log can end below offset: see st_log_truncate. */
-	CORE_TRUNCATE,
-	/* Sets all records aside, because they may differ from the source's. The empty log continues at offset. */
-	CORE_RESTART,
-	/* The same for a follower whose leader's log starts at offset, at or after this log's end. Records that the
-	 * leader has probably deleted on purpose are not set aside. */
-	CORE_SKIP_AHEAD,
-	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage; the records
-	 * are then set aside if they belong to another history. */
-	CORE_REBUILD,
-	/* Empties the log of a follower that compaction may have passed. The records are set aside, unless the topic is
-	 * compacted and two other replicas are in sync (storage/integrity/stale.h). */
-	CORE_RECOPY,
-};
-struct core_rewind {
-	enum core_rewind_kind kind;
-	int64_t offset;
-	bool quiet; /* CORE_TRUNCATE: no log line, unless records are set aside */
-	/* CORE_REBUILD: as for st_log_rebuild */
-	int64_t remote_start;
-	const struct st_epochs *epochs;
-	struct rk_str producers; /* also for CORE_TRUNCATE in the remote range, which otherwise empties the log */
-};
 /* For a follower, or for a leader that is read-only or being restored. Such a leader's waiters fail, and its followers
  * must fetch anew. Creates the log if it was never written. After an error the log is a prefix of what it was, or
  * empty, or the partition is broken; a follower may then have lost its fetcher. Blocks on I/O. */

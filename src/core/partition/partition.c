@@ -103,7 +103,7 @@ take_opened(struct core_partition *p, struct st_log *log, enum rk_err err, uint3
 		rk_say(RK_ERROR,
 		    "Failed to open the log of %s-%d in %s (%s). The partition is offline on this broker. Check the disk, then "
 		    "restart the node.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]), rk_err_name(err));
-		p->broken = true;
+		core_fail(p, CORE_BROKEN);
 		give_away(p);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
@@ -145,7 +145,7 @@ core_open_together(struct core_partition **all, uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		const struct core_partition *p = all[i];
 		const struct core *c = core_of(p);
-		rk_assert(!c->loaded && p->log == NULL && p->found && !p->broken);
+		rk_assert(!c->loaded && p->log == NULL && p->found && !core_broken(p));
 		opening[i] = (struct st_opening){.dir = c->dir[p->dir], .topic = p->topic->name, .partition = p->index,
 		    .clean = c->clean[p->dir], .rules = &p->topic->rules};
 	}
@@ -165,7 +165,7 @@ core_open(struct core_partition *p, struct st_log **log)
 {
 	enum rk_err err = RK_OK;
 
-	if (p->log == NULL && p->broken)
+	if (p->log == NULL && core_broken(p))
 		err = RK_KAFKA_STORAGE_ERROR;
 	else if (p->log == NULL && p->found)
 		err = open_found(p);
@@ -176,7 +176,7 @@ core_open(struct core_partition *p, struct st_log **log)
 int64_t
 core_bytes_known(const struct core_partition *p)
 {
-	return p->log != NULL ? st_log_bytes_known(p->log) : p->found || p->broken ? -1 : 0;
+	return p->log != NULL ? st_log_bytes_known(p->log) : p->found || core_broken(p) ? -1 : 0;
 }
 
 int64_t
@@ -185,7 +185,7 @@ core_bytes(struct core_partition *p)
 	int64_t bytes = core_bytes_known(p);
 	struct st_log *log;
 
-	if (bytes >= 0 || p->broken || p->offline || core_open(p, &log) != RK_OK)
+	if (bytes >= 0 || core_broken(p) || core_offline(p) || core_open(p, &log) != RK_OK)
 		return bytes;
 	if (log != NULL && st_log_bytes_known(log) < 0) {
 		(void)st_log_bytes(log);
@@ -267,20 +267,6 @@ core_stopping(const struct core *c)
 	return c->stopping;
 }
 
-static enum rk_err
-epoch_end(void *log, int32_t asked, int32_t *epoch, int64_t *end)
-{
-	return st_log_epoch_end(log, asked, epoch, end);
-}
-
-struct core_log_view
-core_log_view(const struct core_partition *p)
-{
-	if (p->log == NULL)
-		return (struct core_log_view){ 0 };
-	return (struct core_log_view){ st_log_start(p->log), st_log_end(p->log), epoch_end, p->log };
-}
-
 enum rk_err
 core_epoch_end(struct core_partition *p, int32_t asked, int32_t *epoch, int64_t *end)
 {
@@ -323,7 +309,7 @@ core_check_replica(const struct core_partition *p, int32_t client_epoch)
 	rk_assert(err != RK_OK || p->leads);
 	if (core_of(p)->cut_off || core_of(p)->lease.expired)
 		return err; /* a consumer must not wait for records at a follower that may be isolated */
-	return err == RK_NOT_LEADER_OR_FOLLOWER && p->mine && !p->leads ? RK_OK : err;
+	return err == RK_NOT_LEADER_OR_FOLLOWER && !p->leads ? RK_OK : err;
 }
 
 /* The log may have been lost or restored, and without its store this broker cannot look for a history to continue. */
@@ -347,18 +333,18 @@ core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 	if (client_epoch != -1 && client_epoch > p->leader_epoch)
 		return RK_UNKNOWN_LEADER_EPOCH;
 	rk_assert(client_epoch == -1 || client_epoch == p->leader_epoch);
-	return p->leads && !p->restoring && !p->truncating && !needs_store(p) ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
+	return p->leads && !p->restoring && !core_truncating(p) && !needs_store(p) ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
 }
 
 static void
 advance_high(struct core_partition *p)
 {
 	struct st_log *log = p->log;
-	int64_t own = !p->broken && core_may_cache(p) ? st_log_end(log) : st_log_stable(log);
+	int64_t own = !core_broken(p) && core_may_cache(p) ? st_log_end(log) : st_log_stable(log);
 	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 && !p->under_min_racks ? own : p->high;
 
 	rk_assert(p->leads && log != NULL);
-	if (to > p->high && !p->truncating && !core_mirror_holds_high(p))
+	if (to > p->high && !core_truncating(p) && !core_mirror_holds_high(p))
 		core_raise_high(p, to);
 }
 
@@ -370,8 +356,8 @@ core_advance(struct core_partition *p)
 
 	if (log == NULL)
 		return;
-	if (st_log_broken(log) && !p->broken) {
-		p->broken = true;
+	if (st_log_broken(log) && !core_broken(p)) {
+		core_fail(p, CORE_BROKEN);
 		give_away(p);
 		rk_say(RK_ERROR,
 		    "Writing to %s-%d in %s failed. The replica accepts no more records until this node is restarted, and serves "
@@ -384,8 +370,8 @@ core_advance(struct core_partition *p)
 	if (p->move != NULL)
 		core_move_soon(p);
 	core_lows_look(p);
-	if (p->broken)
+	if (core_broken(p))
 		core_fail_acks(p, RK_KAFKA_STORAGE_ERROR);
-	if (c->stopping && c->stop_left > 0 && (p->broken || st_log_is_quiet(log)))
+	if (c->stopping && c->stop_left > 0 && (core_broken(p) || st_log_is_quiet(log)))
 		core_stop_step(p);
 }

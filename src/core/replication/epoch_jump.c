@@ -62,7 +62,7 @@ core_jump_prepare(struct core_partition *p)
 	if (!kp_history_promoted(0, p->leader_epoch))
 		return RK_OK;
 	rk_assert(p->leads && !core_read_only(p));
-	if (core_open(p, &log) != RK_OK || p->broken)
+	if (core_open(p, &log) != RK_OK || core_broken(p))
 		return RK_KAFKA_STORAGE_ERROR;
 	int32_t last = log == NULL ? p->leader_epoch : st_log_record_epoch(log);
 	if (!kp_history_promoted(last, p->leader_epoch))
@@ -97,7 +97,7 @@ prepare_some(struct rk_timer *timer, int64_t now_ms)
 		return;
 	for (uint32_t n = 0; !rk_list_empty(&c->jumps) && !rk_limit_reached(EPOCH_JUMP_PARTITIONS, n); n++) {
 		struct core_partition *p = rk_of(c->jumps.next, struct core_partition, jump);
-		bool done = p->broken || (core_check_leader(p, -1) == RK_OK && core_jump_prepare(p) == RK_OK);
+		bool done = core_broken(p) || (core_check_leader(p, -1) == RK_OK && core_jump_prepare(p) == RK_OK);
 		rk_list_del(&p->jump);
 		if (!done) {
 			RK_RARE("mirror: the first epoch after a stop is prepared again");

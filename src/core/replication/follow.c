@@ -3,17 +3,17 @@
 #include "src/core/events.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
-#include "src/core/partition/cold.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/dirs/promised.h"
-#include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
+#include "storage/integrity/stale.h"
 #include "storage/log/retired.h"
 #include "storage/log/order.h"
-#include "storage/recovery/epochs_check.h"
 
-enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
+enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16 };
+
+static enum core_action handle(struct core_follow *, struct core_event);
 
 /* --- states */
 static void
@@ -155,22 +155,22 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		f = p->follow = rk_new(struct core_follow);
 		f->partition = p;
 		f->sync_to = -1;
-		f->told_epoch = f->start_epoch = f->tail_epoch = f->checked_epoch = -1;
+		f->told_epoch = -1;
+		f->status = (struct core_following){ .start_epoch = -1, .tail_epoch = -1, .checked_epoch = -1 };
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
-	/* A mirror's leader begins an epoch if it inherits producers after it has restarted its log. */
-	f->lacks_producers |= core_read_only(p) && f->told_epoch != p->leader_epoch;
 	bool was_electable = f->electable;
 	f->electable = core_among(r->isr.at, r->isr.len, self)
 	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
-	if (f->electable && !was_electable)
-		core_recopy_rejoined(p);
+	(void)handle(f, (struct core_event){ .kind = CORE_ON_FOLLOW, .fresh = f->told_epoch != p->leader_epoch,
+	    .rejoins = f->electable && !was_electable });
 	if (p->tier != NULL)
 		core_of(p)->tiering->followed(p, f->electable, -1);
 	if (p->log != NULL) /* an epoch that this node began and never used is no epoch of its records */
 		(void)!core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = st_log_end(p->log) });
-	if (f->source != NULL && f->source->broker == leader && f->source->share % core_of(p)->dirs == p->dir && !p->broken) {
+	if (f->source != NULL && f->source->broker == leader && f->source->share % core_of(p)->dirs == p->dir
+	    && !core_broken(p)) {
 		if (f->told_epoch != p->leader_epoch && f->state != CORE_ASKS) {
 			f->tries = 0;
 			core_follow_start(f);
@@ -179,7 +179,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 	}
 	detach(f);
 	f->lag = 0;
-	if (leader >= 0 && !p->broken)
+	if (leader >= 0 && !core_broken(p))
 		attach(f, leader);
 }
 
@@ -214,7 +214,7 @@ core_follow_reset(struct core_partition *p)
 static void
 give_up(struct core_follow *f)
 {
-	rk_assert(f->partition->broken);
+	rk_assert(core_broken(f->partition));
 	detach(f);
 }
 
@@ -224,7 +224,7 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 	struct core *c = core_of(f->partition);
 	int64_t ms = (int64_t)FIRST_PAUSE_MS << rk_min(f->tries, TRIES_MAX);
 
-	if (f->partition->broken) {
+	if (core_broken(f->partition)) {
 		give_up(f);
 		return;
 	}
@@ -234,215 +234,104 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 	pause_for(f, rk_max(rk_min(ms, c->conf->replica_fetch_backoff_ms), FIRST_PAUSE_MS));
 }
 
-/* --- cutting back */
-/* False: it failed, and the partition is paused. */
-static bool
-rewind_log(struct core_follow *f, enum core_rewind_kind kind, int64_t offset)
+/* --- carrying out the decisions of replica/step.c */
+static void
+release_former_log(struct core_partition *p)
 {
-	rk_assert(!f->partition->leads);
-	f->leader_stable = 0;
-	enum rk_err err = core_rewind_tiered(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
+	uint32_t deleted = st_stale_release(p->log);
 
-	if (err == RK_NOT_AT_HAND)
-		pause_for(f, 10 * FIRST_PAUSE_MS);
-	else if (err != RK_OK)
-		core_follow_pause(f, err);
-	else if (kind != CORE_TRUNCATE)
-		want_kept(f);
-	return err == RK_OK;
-}
-
-/* Every cut waits for the disk; when they have taken long enough in this round of events, the rest has time. */
-static bool
-cut_enough(struct core *c)
-{
-	int64_t now = rk_now(c->env);
-
-	if (c->cuts_ms < 0)
-		c->cuts_ms = now;
-	return now - c->cuts_ms > CUTS_MS;
-}
-
-static struct core_reconcile_decision
-decide(const struct core_follow *f, struct core_reconcile_event e)
-{
-	struct core_partition *p = f->partition;
-	struct core_replica_view r = { .log = core_log_view(p), .high = p->high, .electable = f->electable,
-		.mirror = p->topic->mirror != NULL, .start_verified = f->start_epoch == p->leader_epoch,
-		.tail_verified = f->tail_epoch == p->leader_epoch };
-
-	r.epochless = r.log.start < r.log.end && st_log_local_start(p->log) == r.log.end && st_log_last_epoch(p->log) == -1;
-	return core_reconcile(&r, &e);
-}
-
-/* False: the partition is paused, or asks for the leader's offsets. */
-static bool
-carry_out(struct core_follow *f, struct core_reconcile_decision d)
-{
-	bool done = true;
-
-	switch (d.action) {
-	case CORE_LOG_KEEP:
-		break;
-	case CORE_LOG_TRUNCATE:
-		done = rewind_log(f, CORE_TRUNCATE, d.offset);
-		break;
-	case CORE_LOG_SKIP:
-		done = rewind_log(f, CORE_SKIP_AHEAD, d.offset);
-		break;
-	case CORE_LOG_START_OVER:
-		done = rewind_log(f, CORE_RESTART, d.offset);
-		break;
-	case CORE_LOG_ASK_END:
-		ask(f);
-		return false;
-	case CORE_LOG_ASK_START:
-		f->leader_end = d.offset;
-		return false;
-	case CORE_LOG_UNREADABLE:
-		core_advance(f->partition);
-		core_follow_pause(f, d.err);
-		return false;
-	}
-	if (done && d.verifies_start)
-		f->start_epoch = f->partition->leader_epoch;
-	if (done && d.verifies_tail)
-		f->tail_epoch = f->partition->leader_epoch;
-	return done;
-}
-
-/* The fetch carried the last epoch of the checkpoint. If that was wrong, the leader's objection says nothing about the
- * records. One batch outweighs the checkpoint only if it is committed, or the checkpoint's epoch is impossible.
- * Otherwise a flipped bit could give a divergent batch the leader's epoch.
- * False: the partition is paused, or fetches again. */
-static bool
-fetched_with_right_epoch(struct core_follow *f)
-{
-	struct core_partition *p = f->partition;
-
-	if (core_start(p) == core_end(p))
-		return true;
-	bool batch_wins = p->high >= core_end(p) || f->told_last_epoch > p->leader_epoch;
-	enum rk_err err = st_log_confirm_epoch(p->log, core_end(p), 0, batch_wins ? p->leader_epoch : -1);
-	if (err != RK_OK)
-		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-	if (core_require_log_epoch(p)) {
-		core_follow_pause(f, RK_UNKNOWN_LEADER_EPOCH);
-		return false;
-	}
-	if (st_log_last_epoch(p->log) == f->told_last_epoch)
-		return true;
-	core_source_name(f->source, f);
-	return false;
-}
-
-/* A mirror's leader copies a compacted log again instead of truncating a marker, and waits for the electable replicas
- * only. Another replica may have missed that, and compacted earlier records because of those that it must drop. */
-static bool
-may_have_missed_restart(const struct core_follow *f, int64_t cut)
-{
-	struct core_partition *p = f->partition;
-	bool marker = true;
-
-	if (p->topic->mirror == NULL || !p->topic->rules.compact || f->electable || cut <= st_log_start(p->log)
-	    || (!core_read_only(p) && st_log_last_epoch(p->log) >= p->topic->mirror->boundary_epoch))
-		return false;
-	return cut < p->high || (cut < p->opened_end && (st_log_may_have_marker(p->log, cut, &marker) != RK_OK || marker));
-}
-
-/* If the checkpoint mislabels the last batch that would stay, that batch has diverged too. But the batch may be the
- * damaged part, and committed, so an electable replica drops it only if a mirror's source has it. False: paused. */
-static bool
-settle_doubtful_batch(struct core_follow *f, int64_t *cut, int32_t max_epoch)
-{
-	struct core_partition *p = f->partition;
-	struct core *c = core_of(p);
-	int64_t base = st_log_before_doubtful_epoch(p->log, *cut, max_epoch);
-
-	if (core_read_only(p) || !f->electable)
-		*cut = base;
-	if (*cut == base || base < p->high)
-		return true;
-	rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
-	    "at offset %" PRId64 ". This replica waits until it is out of sync and not eligible, and then copies that batch "
-	    "again. If it stays eligible, change the topic's min.insync.replicas; see doc/recovery.md.",
-	    p->topic->name.at, p->index, base);
-	core_follow_pause(f, RK_CORRUPT_MESSAGE);
-	return false;
-}
-
-static bool
-may_have_diverged(struct core_partition *p)
-{
-	const struct core_lineage *l = p->lineage;
-
-	return p->high < core_end(p) || l->unclean_epoch > 0 || l->restore_epoch > 0 || l->truncation.epoch > 0;
-}
-
-/* An electable replica keeps a committed batch. False: paused. */
-static bool
-confirm_last_epoch(struct core_follow *f)
-{
-	struct core_partition *p = f->partition;
-	int64_t end = core_end(p), cut = end;
-	int32_t max_epoch = st_log_last_epoch(p->log) > p->leader_epoch ? p->leader_epoch : -1;
-	enum rk_err err = st_log_confirm_epoch(p->log, end, 0, max_epoch);
-
-	if (err != RK_OK)
-		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-	if (f->electable && p->high >= end)
-		return true;
-	if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
-		return false;
-	if (cut == end)
-		return true;
-	return may_have_missed_restart(f, cut) ? rewind_log(f, CORE_RESTART, 0) : rewind_log(f, CORE_TRUNCATE, cut);
-}
-
-/* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
- * files, so a log whose records are all committed stays cold. */
-bool
-core_follow_checks_epoch(struct core_follow *f)
-{
-	struct core_partition *p = f->partition;
-
-	if (f->checked_epoch == p->leader_epoch || core_start(p) == core_end(p))
-		return false;
-	bool needed = may_have_diverged(p);
-	if (needed && core_is_cold(p) && cut_enough(core_of(p))) {
-		pause_for(f, FIRST_PAUSE_MS);
-		return true;
-	}
-	if (needed && !confirm_last_epoch(f))
-		return true;
-	f->checked_epoch = p->leader_epoch;
-	return false;
+	if (deleted > 0)
+		rk_say(RK_INFO, "%s-%d is in sync again. Deleted the %" PRIu32 " saved segment(s) of its former log.",
+		    p->topic->name.at, p->index, deleted);
 }
 
 static void
-diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
+log_notice(struct core_partition *p, const struct core_decision *d)
+{
+	struct core *c = core_of(p);
+
+	if (d->action == CORE_APPEND_SLOWLY)
+		rk_say(RK_WARN, "%s-%d: copying the log takes longer than delete.retention.ms. If the leader (broker %d) runs Apache "
+		    "Kafka or an earlier release, this replica can miss tombstones and transaction markers. In that case raise the "
+		    "config, then remove this replica and add it again.", p->topic->name.at, p->index, p->leader);
+	else if (d->action == CORE_WAIT_INELIGIBLE)
+		rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
+		    "at offset %" PRId64 ". This replica waits until it is out of sync and not eligible, and then copies that batch "
+		    "again. If it stays eligible, change the topic's min.insync.replicas; see doc/recovery.md.",
+		    p->topic->name.at, p->index, d->offset);
+}
+
+/* Applies the event and carries the decision out. Returns CORE_PROCEED, CORE_REWIND after one that has succeeded, or
+ * another action if the partition is paused or has a request to send. */
+static enum core_action
+handle(struct core_follow *f, struct core_event e)
 {
 	struct core_partition *p = f->partition;
+	struct core_decision d = core_apply(p, &e);
 
-	if (p->log == NULL)
-		return;
-	if (cut_enough(core_of(p))) {
-		pause_for(f, FIRST_PAUSE_MS);
-		return;
+	if (d.action == CORE_CONFIRM_EPOCH && (d.err = st_log_confirm_epoch(p->log, d.offset, 0, d.epoch)) == RK_OK) {
+		e.confirmed = true;
+		d = core_apply(p, &e);
 	}
-	if (!fetched_with_right_epoch(f))
+	log_notice(p, &d);
+	switch (d.action) {
+	case CORE_REWIND:
+		f->leader_stable = 0;
+		if ((d.err = core_rewind_tiered(p, d.rewind)) == RK_OK && d.rewind.kind != CORE_TRUNCATE)
+			want_kept(f);
+		d.wait_ms = d.err == RK_NOT_AT_HAND ? 10 * FIRST_PAUSE_MS : 0;
+		break;
+	case CORE_APPEND_AT_BATCH: /* its start is raised again by what else the leader says */
+		d.err = core_rewind_to_batch(p, d.offset);
+		d.action = CORE_PROCEED;
+		break;
+	case CORE_APPEND_SLOWLY:
+		return CORE_PROCEED;
+	case CORE_RELEASE_FORMER:
+		release_former_log(p);
+		break;
+	case CORE_FETCH_AGAIN:
+		core_source_name(f->source, f);
+		break;
+	case CORE_ASK_END:
+		ask(f);
+		break;
+	case CORE_ASK_START:
+		f->leader_end = d.offset;
+		break;
+	default:
+		break;
+	}
+	if (d.wait_ms > 0) {
+		pause_for(f, d.wait_ms);
+	} else if (d.err != RK_OK) {
+		core_advance(p);
+		core_follow_pause(f, d.err);
+	}
+	return d.wait_ms > 0 || d.err != RK_OK ? CORE_WAIT : d.action;
+}
+
+bool
+core_follow_may_fetch(struct core_follow *f)
+{
+	enum core_action action;
+
+	while ((action = handle(f, (struct core_event){ .kind = CORE_ON_FETCH_DUE })) == CORE_REWIND)
+		; /* once: it has verified the last batch */
+	return action == CORE_PROCEED;
+}
+
+static void
+take_objection(struct core_follow *f, enum core_event_kind kind, const struct kp_fetch_res_responses_partitions *o)
+{
+	struct core_partition *p = f->partition;
+	int64_t end = core_end(p);
+	int32_t last_epoch = p->log == NULL ? -1 : st_log_last_epoch(p->log);
+
+	if (handle(f, (struct core_event){ .kind = kind, .sent_epoch = f->told_last_epoch, .epoch = o->diverging_epoch.epoch,
+	        .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset }) != CORE_REWIND)
 		return;
-	int64_t end = st_log_end(p->log);
-	int32_t last_epoch = st_log_last_epoch(p->log);
-	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
-	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset });
-	if (d.action == CORE_LOG_TRUNCATE && !settle_doubtful_batch(f, &d.offset, INT32_MAX))
-		return;
-	if (d.action == CORE_LOG_TRUNCATE && may_have_missed_restart(f, d.offset))
-		d = (struct core_reconcile_decision){ .action = CORE_LOG_START_OVER, .offset = rk_max(o->log_start_offset, 0) };
-	if (!carry_out(f, d))
-		return;
-	if (d.action == CORE_LOG_TRUNCATE && st_log_end(p->log) == end && st_log_last_epoch(p->log) == last_epoch)
+	if (core_end(p) == end && st_log_last_epoch(p->log) == last_epoch)
 		core_follow_pause(f, RK_UNKNOWN_SERVER_ERROR); /* the next fetch would get the same response */
 	else
 		core_source_name(f->source, f);
@@ -462,20 +351,6 @@ raise_start(struct core_follow *f, int64_t start)
 		want_kept(f);
 }
 
-bool
-core_follow_checks_start(struct core_follow *f)
-{
-	struct core_partition *p = f->partition;
-
-	core_recopy_fetching(p);
-	f->lacks_producers &= core_end(p) > 0 && core_start(p) == core_end(p);
-	if (f->lacks_producers) {
-		ask(f);
-		return true;
-	}
-	return !carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DUE }));
-}
-
 void
 core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t offset, struct rk_str producers)
 {
@@ -483,9 +358,9 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 	struct st_log *log;
 
 	rk_assert(f->state == CORE_ASKS);
-	if (err == RK_TOPIC_AUTHORIZATION_FAILED) { /* a Kafka leader requires Describe for ListOffsets, but not for Fetch */
-		f->tail_epoch = p->leader_epoch;
-		f->lacks_producers = false;
+	if (err == RK_TOPIC_AUTHORIZATION_FAILED) {
+		(void)handle(f, (struct core_event){ .kind = CORE_ON_LISTED_END, .err = err });
+		return;
 	}
 	if (err == RK_OK)
 		err = core_open(p, &log);
@@ -495,20 +370,13 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 	}
 	if (start && f->leader_end < 0)
 		return; /* it came to ask only after the ends were */
-	struct core_reconcile_decision d = decide(f,
-	    (struct core_reconcile_event){ .kind = start ? CORE_LISTED_START : CORE_LISTED_END, .offset = offset });
-	if ((d.action == CORE_LOG_SKIP || d.action == CORE_LOG_TRUNCATE || producers.len > 0) && cut_enough(core_of(p))) {
-		pause_for(f, FIRST_PAUSE_MS);
+	enum core_action action = handle(f, (struct core_event){ .kind = start ? CORE_ON_LISTED_START : CORE_ON_LISTED_END,
+	    .offset = offset, .producers = producers.len > 0 });
+	if (action != CORE_PROCEED && action != CORE_REWIND)
 		return;
-	}
-	if (!carry_out(f, d))
+	err = p->log == NULL ? RK_OK : st_log_import_producers(p->log, producers);
+	if (start && handle(f, (struct core_event){ .kind = CORE_ON_PRODUCERS, .err = err }) != CORE_PROCEED)
 		return;
-	if (p->log != NULL && (err = st_log_import_producers(p->log, producers)) != RK_OK) {
-		f->lacks_producers = true;
-		core_follow_pause(f, err);
-		return;
-	}
-	f->lacks_producers &= !start;
 	f->tries = 0;
 	core_follow_start(f);
 }
@@ -564,22 +432,50 @@ fit(const struct core_partition *p, const uint8_t *at, int32_t len, enum rk_err 
 	return n;
 }
 
-/* True: compaction may have passed this replica, so the first len bytes of the records must not be appended. */
-static bool
-was_passed(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o, int32_t len)
+/* The start of the log's oldest open transaction that has no marker among the batches. */
+static int64_t
+oldest_unended(struct core_partition *p, const uint8_t *batches, int32_t len)
 {
-	struct core_partition *p = f->partition;
-	enum core_recopy_verdict verdict = core_recopy_judge(p, o->records.at, len, o->high_watermark);
+	const struct st_producers *all = st_log_producers(p->log);
+	int64_t oldest = INT64_MAX;
 
-	if (verdict == CORE_RECOPY_APPEND)
-		return false;
-	if (verdict == CORE_RECOPY_WAIT || cut_enough(core_of(p))) {
-		pause_for(f, 10 * FIRST_PAUSE_MS);
-	} else if (rewind_log(f, CORE_RECOPY, rk_max(o->log_start_offset, 0))) {
-		core_recopy_restarted(p);
-		core_source_name(f->source, f);
+	if (all == NULL || st_producers_first_open(all) < 0)
+		return all == NULL ? -1 : oldest;
+	for (const struct st_producer *s = st_producers_walk(all, NULL); s != NULL; s = st_producers_walk(all, s)) {
+		bool unended = s->txn_first >= 0;
+		for (const uint8_t *b = batches; unended && b < batches + len; b += kp_batch_bytes(b))
+			unended = (kp_batch_attr(b) & KP_ATTR_CONTROL) == 0 || kp_batch_count(b) == 0 || kp_batch_producer(b) != s->id;
+		if (unended)
+			oldest = rk_min(oldest, s->txn_first);
 	}
-	return true;
+	return oldest;
+}
+
+/* Describes sound batches. Those below a copy's safe_end are taken alone, which lowers *len, so that they do not share
+ * the verdict on later ones. */
+static struct core_batches
+describe(struct core_follow *f, const uint8_t *batches, int32_t *len)
+{
+	struct core_batches d = { .any = *len > 0, .newest_ms = -1, .horizon_ms = INT64_MAX };
+	int64_t next = core_end(f->partition), safe_end = f->status.copy.safe_end;
+	const uint8_t *b = batches;
+
+	for (; b < batches + *len; next = kp_batch_last(b) + 1, b += kp_batch_bytes(b)) {
+		bool thinned = kp_batch_count(b) <= kp_batch_last_delta(b);
+		if (b > batches && next <= safe_end && kp_batch_last(b) >= safe_end)
+			break;
+		if (thinned || kp_batch_base(b) > next) {
+			d.gap = d.gap_end == 0 ? next : d.gap;
+			d.gap_end = thinned ? kp_batch_last(b) + 1 : kp_batch_base(b);
+		}
+		if ((kp_batch_attr(b) & KP_ATTR_HORIZON) != 0)
+			d.horizon_ms = rk_min(d.horizon_ms, kp_batch_base_ms(b));
+		d.newest_ms = rk_max(d.newest_ms, kp_batch_max_ms(b));
+	}
+	*len = (int32_t)(b - batches);
+	if (d.gap_end > 0 && f->partition->log != NULL)
+		d.unended = oldest_unended(f->partition, batches, *len);
+	return d;
 }
 
 /* Copies the records; false: the follow has gone to another state, or its log was restarted. */
@@ -590,10 +486,16 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 	const uint8_t *at = o->records.at;
 	int32_t len = o->records.len;
 	struct st_log *log;
-	enum rk_err why;
-	int32_t n = fit(p, at, len, &why);
+	enum rk_err why = RK_OK;
+	int32_t n = len > 0 ? fit(p, at, len, &why) : 0;
+	enum core_action action = handle(f, (struct core_event){ .kind = CORE_ON_SERVED, .high = o->high_watermark,
+	    .offset = len >= KP_BATCH_HEAD ? kp_batch_base(at) : -1, .leader_start = o->log_start_offset,
+	    .batches = describe(f, at, &n) });
 
-	rk_assert(!p->leads);
+	if (action == CORE_REWIND)
+		core_source_name(f->source, f);
+	if (action != CORE_PROCEED)
+		return false;
 	if (why == RK_CORRUPT_MESSAGE)
 		rk_say_limited(&core_of(p)->odd_copies, rk_now(core_of(p)->env), RK_WARN,
 		    "%s-%d: the leader (broker %d) sent a corrupt batch after offset %" PRId64 ". The batch was not appended and is "
@@ -609,13 +511,8 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 			core_follow_pause(f, why == RK_OK ? RK_CORRUPT_MESSAGE : why);
 		return len <= 0;
 	}
-	n = core_recopy_part(p, at, n);
-	if (was_passed(f, o, n))
-		return false;
 	enum rk_err err = core_log_for_write(p, &log);
 	int64_t before = err == RK_OK ? st_log_end(log) : 0;
-	if (kp_batch_base(at) < before) /* its start is raised again by what else the leader says */
-		err = core_rewind_to_batch(p, kp_batch_base(at));
 	if (err == RK_OK)
 		err = st_log_append_as_is(log, at, (uint32_t)n, rk_now(core_of(p)->env));
 	if (err != RK_OK) {
@@ -625,7 +522,6 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 		return false;
 	}
 	rk_assert(st_log_end(log) > before);
-	core_recopy_appended(p, o->high_watermark, o->cleaned_offset);
 	core_count_followed(p, (uint64_t)n);
 	core_dirty(p);
 	want_stable(f);
@@ -646,8 +542,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (err == RK_OK)
 		err = core_open(p, &log);
 	if (err == RK_OFFSET_OUT_OF_RANGE) {
-		if (fetched_with_right_epoch(f))
-			(void)carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_OUT_OF_RANGE }));
+		take_objection(f, CORE_ON_OUT_OF_RANGE, o);
 		return;
 	}
 	if (err == RK_OFFSET_MOVED_TO_TIERED_STORAGE && p->tier != NULL)
@@ -657,24 +552,19 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		return;
 	}
 	if (o->diverging_epoch.end_offset >= 0) {
-		diverged(f, o);
+		if (p->log != NULL)
+			take_objection(f, CORE_ON_DIVERGED, o);
 		return;
 	}
 	int64_t end = core_end(p), start = core_start(p);
-	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_SERVED,
-	    .offset = o->records.len >= KP_BATCH_HEAD ? kp_batch_base(o->records.at) : -1,
-	    .leader_start = o->log_start_offset });
-	if (!carry_out(f, d))
-		return;
-	if (d.action != CORE_LOG_KEEP) {
-		core_source_name(f->source, f);
-		return;
-	}
-	if (o->records.len > 0 && !copy(f, o)) {
-		if (f->source != NULL) /* on a full disk, this makes room for the next attempt */
+	if (!copy(f, o)) {
+		bool continues = o->records.len < KP_BATCH_HEAD || kp_batch_base(o->records.at) >= end;
+		if (f->source != NULL && continues) /* on a full disk, this makes room for the next attempt */
 			raise_start(f, o->log_start_offset);
 		return;
 	}
+	(void)handle(f, (struct core_event){ .kind = CORE_ON_PROGRESS, .offset = end, .high = o->high_watermark,
+	    .cleaned = o->cleaned_offset });
 	f->tries = 0;
 	if (core_end(p) >= o->high_watermark)
 		f->leader_stable = o->last_stable_offset;
@@ -683,7 +573,6 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (p->tier != NULL)
 		core_of(p)->tiering->followed(p, f->electable, o->high_watermark);
 	f->lag = rk_max(0, o->high_watermark - core_end(p));
-	p->caught_up |= f->lag == 0;
 	if (core_throttled_follower(p, f->lag == 0))
 		pause_for(f, core_throttle_ms(core_of(p)));
 	else if (core_end(p) != end || core_start(p) != start || f->keeps)
@@ -698,7 +587,7 @@ core_follow_stable(struct core_partition *p)
 	struct core_follow *f = p->follow;
 
 	rk_assert(f != NULL && p->log != NULL);
-	if (p->broken && f->source != NULL) {
+	if (core_broken(p) && f->source != NULL) {
 		give_up(f);
 		return;
 	}

@@ -8,13 +8,12 @@
  * A fetch's offset tells the leader what this node keeps: so with write.caching=false the next fetch is not sent before
  * everything that the last one brought is on stable storage. One round of syncs, over all logs, serves it.
  *
- * Where the leader's log differs, the follower truncates to the last common epoch.
+ * replica/step.c decides what a response means for the log.
  * An error sets only its partition aside, for a time that doubles up to replica.fetch.backoff.ms.
  */
 #ifndef CORE_FOLLOW_H
 #define CORE_FOLLOW_H
 #include "src/core/core.h"
-#include "src/core/replication/recopy.h"
 
 struct kp_fetch_req;
 struct kp_fetch_res;
@@ -27,7 +26,7 @@ struct core_follow {
 	struct core_source *source; /* NULL: there is no leader to follow, or its log is broken */
 	struct rk_list all;         /* in the source's order */
 	struct rk_list due;         /* in the source's changed, paused or asking, or a ring of its own */
-	struct core_recopy recopy;
+	struct core_following status;
 	int64_t resume_ms;
 	int64_t sync_to;            /* the source waits until so much is on stable storage; -1: it does not */
 	int64_t told_start;         /* the log start the leader was told */
@@ -37,13 +36,9 @@ struct core_follow {
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
 	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
-	int32_t start_epoch;        /* the leader epoch in which the log start needs no comparison with the leader's */
-	int32_t tail_epoch;         /* the same for the uncommitted records and the leader's log start */
-	int32_t checked_epoch;      /* the same for the last batch and the epoch checkpoint */
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;
 	uint8_t tries;
 	bool in_session;
-	bool lacks_producers;       /* if the log is empty, it asks for the leader's before it fetches */
 	bool electable;             /* in the ISR or the ELR of the latest partition record */
 };
 

@@ -17,10 +17,7 @@ void core_source_wake_at(struct core_source *, int64_t at_ms);      /* a paused 
 /* --- follow.c */
 void core_follow_start(struct core_follow *); /* fetching, from now or again */
 void core_follow_pause(struct core_follow *, enum rk_err); /* fetching again later; not when its disk has failed */
-/* True: the log is empty, asks for the leader's log start and producers first, and must not be fetched yet. */
-bool core_follow_checks_start(struct core_follow *);
-/* Compares the last epoch with the batches before it is told to a new leader. True: the partition is paused. */
-bool core_follow_checks_epoch(struct core_follow *);
+bool core_follow_may_fetch(struct core_follow *); /* with its log open. False: it is paused, or asks for offsets */
 void core_follow_answer(struct core_follow *, const struct kp_fetch_res_responses_partitions *);
 void core_follow_listed(struct core_follow *, bool start, enum rk_err, int64_t offset, struct rk_str producers);
 #endif

@@ -21,11 +21,11 @@ has_failed(const struct core_follower *f)
 	return f->failed >= 0 && f->failed == f->registered;
 }
 
-/* The controller would accept the follower, and the process that fetches is the registered one. */
+/* The controller would accept and could elect the follower, and the process that fetches is the registered one. */
 static bool
 is_eligible(const struct core_follower *f)
 {
-	return f->active && !has_failed(f) && !f->excluded && (f->epoch == -1 || f->epoch == f->registered);
+	return f->active && !f->lost && !has_failed(f) && !f->excluded && (f->epoch == -1 || f->epoch == f->registered);
 }
 
 static bool

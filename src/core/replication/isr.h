@@ -27,6 +27,7 @@ struct core_follower {
 	bool proposed;      /* outside the ISR, and named by a request that the controller may still grant */
 	bool lagging;       /* in the ISR, and found to be silent, or behind for replica.lag.time.max.ms */
 	bool excluded;      /* it cannot make progress, and the ISR can do without it (exclusion.h) */
+	bool lost;          /* the metadata has its replica in the LOST directory, so it could not be elected */
 	bool active;        /* its broker is registered, unfenced and not shutting down */
 	int64_t registered; /* its broker's epoch in the metadata; -1: none */
 	int64_t failed;     /* the broker epoch in which its log directory failed; -1: none */
@@ -38,7 +39,7 @@ struct core_follower {
 	int64_t fetch_end;  /* the leader's log end at that time */
 	int64_t seen_ms;    /* when its session last fetched, with or without naming the partition */
 	int64_t caught_ms;  /* the latest time at which it had all of the leader's records */
-	/* For the cleaner (recopy.h). */
+	/* For the cleaner (CORE_HOLD_MS). */
 	int64_t progress_ms; /* when end last changed */
 	bool catching_up;    /* end was then below the high watermark or the start of the leader epoch; always in a mirror */
 };

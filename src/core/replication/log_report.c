@@ -5,6 +5,7 @@
 #include "src/core/replication/follow.h"
 #include "storage/dir/extent.h"
 #include "storage/integrity/aside.h"
+#include "storage/integrity/stale.h"
 #include "storage/recovery/epochs_check.h"
 
 /* Each epoch's end is checked against the batches. If only one disagrees, either it or the checkpoint is damaged. */
@@ -85,7 +86,7 @@ read_checkpoints(const struct core_partition *p, struct meta_log_report *r)
 	const struct core *c = core_of(p);
 	struct st_found found;
 
-	if (!p->found || p->broken || p->offline || !c->clean[p->dir]
+	if (!p->found || core_broken(p) || core_offline(p) || !c->clean[p->dir]
 	    || !st_dir_lookup(c->dir[p->dir], p->topic->name, p->index, &found) || found.recovery_point < 0)
 		return false;
 	r->end = found.recovery_point;
@@ -100,7 +101,7 @@ set_start(const struct core_partition *p, int64_t start, struct meta_log_report 
 	const struct st_rules *rules = &p->topic->rules;
 
 	r->start = start;
-	if (!rules->delete_old || rules->retention_bytes < 0 || (!p->incomplete && st_log_was_trimmed(p->log)))
+	if (!rules->delete_old || rules->retention_bytes < 0 || (!core_incomplete(p) && st_log_was_trimmed(p->log)))
 		r->deleted = start;
 }
 
@@ -118,25 +119,38 @@ report_incomplete(const struct core_partition *p, struct meta_log_report *r)
 	return true;
 }
 
+/* How far the log that a copy replaces was committed, if the copy has not got there. An earlier process may have saved
+ * that log. A mirror truncates committed records. */
+static int64_t
+former_high(struct core_partition *p)
+{
+	const struct core_following *f = &p->follow->status;
+	bool may_have_files = p->log != NULL && !p->follow->electable && !f->copy.released;
+	int64_t high = rk_max(f->former_high, may_have_files ? st_stale_end(p->log) : 0);
+
+	return high > core_end(p) && !core_read_only(p) ? high : 0;
+}
+
 bool
 core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct meta_log_report *r)
 {
 	struct st_log *log;
+	bool confirmed = p->status.health == CORE_CONFIRMED;
 	/* A mirror's leader truncates committed records, so a longer log is no better. It copies again what it lacks. */
 	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
 
 	rk_assert(p->follow != NULL && p->leader < 0);
-	if (p->incomplete)
+	if (core_incomplete(p))
 		return report_incomplete(p, r);
-	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
+	*r = (struct meta_log_report){ .trust = confirmed || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
 	if (p->lineage->raised_epoch > 0 && p->lineage->raised_epoch == p->leader_epoch) /* the ISR is outdated */
 		r->trust = META_LOG_LOST;
 	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED;
 	if (offsets_only && read_checkpoints(p, r))
 		return true;
-	if (p->offline || core_open(p, &log) != RK_OK)
+	if (core_offline(p) || core_open(p, &log) != RK_OK)
 		return false;
-	r->former_high = core_recopy_former_high(p);
+	r->former_high = former_high(p);
 	if (r->former_high > 0) { /* a partial copy confirms nothing */
 		r->trust = META_LOG_LOST;
 		offsets_only = false;
@@ -172,7 +186,7 @@ core_has_unconfirmed_replica(struct core *c)
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			const struct core_partition *p = t->partition[i];
-			if (p != NULL && p->replicas > 1 && p->follow != NULL && p->follow->electable && !p->was_in_sync)
+			if (p != NULL && p->replicas > 1 && p->follow != NULL && p->follow->electable && p->status.health != CORE_CONFIRMED)
 				return true;
 		}
 	return false;

@@ -47,7 +47,7 @@ open_for_write(struct core_partition *p, struct st_log **log)
 {
 	rk_assert(core_read_only(p) && core_check_leader(p, -1) == RK_OK);
 	rk_assert(!core_of(p)->stopping);
-	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, log);
+	enum rk_err err = core_broken(p) ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, log);
 	if (err == RK_OK && p->set != NULL)
 		(void)core_set_epoch_start(p->set); /* fixes it before the log changes */
 	return err;
@@ -110,14 +110,14 @@ void
 core_mirror_raise_start(struct core_partition *p, int64_t offset)
 {
 	rk_assert(p->leads && core_read_only(p));
-	if (!p->broken && core_raise_start(p, offset, CORE_DELETE_SEGMENTS))
+	if (!core_broken(p) && core_raise_start(p, offset, CORE_DELETE_SEGMENTS))
 		st_log_keep_start(p->log); /* after a stop, nothing would raise it again */
 }
 
 bool
 core_mirror_expired(struct core_partition *p)
 {
-	return p->log != NULL && !p->broken && p->topic->rules.delete_old && !p->topic->rules.tiered
+	return p->log != NULL && !core_broken(p) && p->topic->rules.delete_old && !p->topic->rules.tiered
 	    && st_log_expired(p->log, core_conf(p)->retention_ms, rk_expiry_date(core_of(p)->env));
 }
 
@@ -139,7 +139,7 @@ core_mirror_retained_start(struct core_partition *p)
 	const struct conf_topic *conf = p->topic->conf;
 	int64_t limit = rk_min(core_mirror_source_start(p), p->high), start = 0;
 
-	if (limit == 0 || p->log == NULL || p->broken || !p->topic->rules.delete_old || p->topic->rules.tiered
+	if (limit == 0 || p->log == NULL || core_broken(p) || !p->topic->rules.delete_old || p->topic->rules.tiered
 	    || limit <= st_log_start(p->log) || st_log_producers(p->log) == NULL) /* that opens a cold log */
 		return 0;
 	for (int64_t rest = st_log_bytes(p->log); start < limit;) {
@@ -159,7 +159,7 @@ core_fully_replicated(struct core_partition *p)
 {
 	struct st_log *log;
 
-	if (core_open(p, &log) != RK_OK || p->broken || p->high != core_end(p))
+	if (core_open(p, &log) != RK_OK || core_broken(p) || p->high != core_end(p))
 		return false;
 	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++) {
 		const struct core_follower *f = &p->set->isr.follower[i];

@@ -34,6 +34,19 @@ core_set_fetched(struct core_partition *p, int32_t replica, int64_t broker_epoch
 	return RK_OK;
 }
 
+int64_t
+core_needed_from(const struct core_partition *p)
+{
+	int64_t offset = INT64_MAX;
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++) {
+		const struct core_follower *f = &p->set->isr.follower[i];
+		if (f->catching_up && rk_now(core_of(p)->env) - f->progress_ms < CORE_HOLD_MS)
+			offset = rk_min(offset, f->end);
+	}
+	return offset;
+}
+
 void
 core_set_look_again(struct core *c, int32_t broker)
 {

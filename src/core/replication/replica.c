@@ -50,7 +50,7 @@ core_set_facts(struct core_set *s)
 	const struct core_partition *p = s->partition;
 	const struct core *c = p->topic->core;
 	struct core_isr_facts x = { .now_ms = rk_now(c->env), .lag_max_ms = c->conf->replica_lag_time_max_ms,
-		.high = p->high, .end = p->found || p->broken ? -1 : 0,
+		.high = p->high, .end = p->found || core_broken(p) ? -1 : 0,
 		.sufficient = !core_isr_insufficient(p) && !s->config_ahead,
 		.unready = (p->restoring && !p->branching) || (p->topic->rules.tiered && c->tiering == NULL && p->high == 0) };
 
@@ -69,7 +69,7 @@ raise_partition_epoch(struct core_set *s, const struct core_isr_facts *x)
 {
 	struct core_partition *p = s->partition;
 
-	for (uint16_t i = 0; p->unassign && i < s->isr.count; i++) { /* the last attempt has had no effect */
+	for (uint16_t i = 0; s->unassigns && i < s->isr.count; i++) { /* the last attempt has had no effect */
 		const struct core_follower *f = &s->isr.follower[i];
 		if (f->proposed && f->end < x->end)
 			rk_say_limited(&p->topic->core->isr_lines, x->now_ms, RK_WARN, "%s-%d commits no records, because it waits "
@@ -77,7 +77,8 @@ raise_partition_epoch(struct core_set *s, const struct core_isr_facts *x)
 			    "still be granted. Start that broker, or reassign the partition. With metadata.version 3.7-IV2 or later, "
 			    "the leader ends this wait itself.", p->topic->name.at, p->index, f->id);
 	}
-	core_place_anew(p);
+	s->unassigns = true;
+	core_place(p);
 }
 
 void
@@ -158,6 +159,7 @@ take_followers(struct core_set *s, const struct kp_partition_record *r, bool new
 		f->active = b != NULL && b->active;
 		if (i < r->directories.len)
 			f->dir = r->directories.at[i];
+		f->lost = !meta_directory_online(NULL, 0, f->dir);
 	}
 	rk_mem_put(s->isr.follower);
 	if (newly)

@@ -21,6 +21,7 @@ struct core_set {
 	int64_t suspended_round; /* the lease's round in which it was last suspended (lease.h) */
 	bool suspended;       /* the lease has expired, and another broker may lead it */
 	bool elected;         /* epoch_start is from the election, and not from the addition of a second replica */
+	bool unassigns;       /* the controller is to forget this replica's directory for a moment, which takes a record */
 	bool config_ahead;    /* the topic's configs are newer than the partition's record, so nothing is committed */
 };
 
@@ -51,6 +52,7 @@ void core_set_poll(struct core_set *, enum core_isr_kind);
  * broker epoch is an old one. */
 rk_must_use enum rk_err core_set_fetched(struct core_partition *, int32_t replica, int64_t broker_epoch,
     int64_t offset, int64_t log_start, int64_t before_ms);
+int64_t core_needed_from(const struct core_partition *); /* the lowest offset of a follower that is catching up */
 void core_set_look_again(struct core *, int32_t broker); /* its registration has changed */
 
 /* --- proposals.c: what src/node sends to the controller in AlterPartition. One request at a time. */

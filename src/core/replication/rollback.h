@@ -9,7 +9,7 @@
 static inline bool
 core_epoch_outdated(const struct core_partition *p)
 {
-	return p->leader_epoch < p->min_epoch;
+	return p->leader_epoch < p->status.min_epoch;
 }
 
 /* These two return core_epoch_outdated. The second loads the epochs of an open log, and opens none. */

@@ -160,18 +160,12 @@ name_one(struct core_follow *f, part_in *o)
 
 	rk_assert(!p->leads && f->state == CORE_FOLLOWS);
 	enum rk_err err = core_open(p, &log);
-	if (err == RK_OK && log != NULL && f->source != NULL && core_follow_checks_epoch(f))
-		return false;
-	if (err == RK_OK && log != NULL && st_log_end(log) > st_log_start(log))
-		epoch = st_log_last_epoch(log);
-	if (epoch == ST_EPOCH_UNREAD) { /* without one the leader would not look whether the logs differ */
-		core_advance(p);
-		err = RK_KAFKA_STORAGE_ERROR;
-	}
 	if (err != RK_OK)
 		core_follow_pause(f, err);
-	if (err != RK_OK || f->source == NULL || core_follow_checks_start(f))
+	if (err != RK_OK || f->source == NULL || !core_follow_may_fetch(f))
 		return false;
+	if (log != NULL && st_log_end(log) > st_log_start(log))
+		epoch = st_log_last_epoch(log);
 	f->told_last_epoch = epoch;
 	*o = (part_in){.partition = p->index,
 	    .current_leader_epoch = p->leader_epoch,

@@ -116,7 +116,7 @@ core_rebuild(struct core_partition *p, int64_t start, int64_t end, const struct 
 	enum rk_err err = core_rewind(p, (struct core_rewind){ .kind = CORE_REBUILD, .offset = end, .remote_start = start,
 	    .epochs = epochs, .producers = producers });
 
-	if (p->log == NULL || p->broken)
+	if (p->log == NULL || core_broken(p))
 		return err;
 	if (p->leads)
 		core_begin_epoch(p);

@@ -11,7 +11,7 @@
 #include "src/core/inside.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/mirror.h"
-#include "src/core/replication/recopy.h"
+#include "src/core/replication/replica.h"
 #include "base/formats/clock.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
@@ -34,7 +34,7 @@ rules_of(const struct core_partition *p, struct st_compact_rules *r)
 	    .slice_bytes = (uint32_t)rk_limit(CLEANER_JOB_BYTES),
 	    .high = p->high,
 	    .replicated = p->replicas > 1,
-	    .needed_from = core_recopy_needed_from(p),
+	    .needed_from = core_needed_from(p),
 	};
 }
 
@@ -44,7 +44,7 @@ worth_a_look(struct core_partition *p)
 {
 	const struct conf_topic *f = core_conf(p);
 
-	if (p->broken || p->uncleanable || p->move != NULL || (p->log == NULL && !p->found))
+	if (core_broken(p) || p->uncleanable || p->move != NULL || (p->log == NULL && !p->found))
 		return false;
 	return p->log == NULL || st_log_end(p->log) != p->cleaned_seen || f->min_compaction_lag_ms > 0
 	       || f->max_compaction_lag_ms != INT64_MAX;

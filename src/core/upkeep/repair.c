@@ -80,7 +80,7 @@ range_from(const struct core_partition *p, int64_t offset)
 {
 	const struct st_damage *d;
 
-	for (uint32_t i = 0; p != NULL && p->log != NULL && !p->broken && (d = st_log_damage(p->log, i)) != NULL; i++)
+	for (uint32_t i = 0; p != NULL && p->log != NULL && !core_broken(p) && (d = st_log_damage(p->log, i)) != NULL; i++)
 		if (d->first_offset >= offset && d->end_offset > st_log_start(p->log))
 			return d;
 	return NULL;

@@ -85,7 +85,7 @@ usable_log(struct core_partition *p)
 {
 	struct st_log *log;
 
-	return p != NULL && !p->broken && core_open(p, &log) == RK_OK ? log : NULL;
+	return p != NULL && !core_broken(p) && core_open(p, &log) == RK_OK ? log : NULL;
 }
 
 /* The topic with the least ID after this one; NULL: there is none. */

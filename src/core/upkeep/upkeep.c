@@ -139,7 +139,7 @@ clean_one(struct core *c, struct core_partition *p)
 {
 	struct st_log *log;
 
-	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
+	if (core_open(p, &log) != RK_OK || log == NULL || core_broken(p))
 		return;
 	if (p->mirror != NULL && !c->stopping && !c->configs_outdated)
 		(void)core_raise_start(p, core_mirror_retained_start(p), CORE_DELETE_SEGMENTS);
@@ -168,7 +168,7 @@ static void
 expire_one(struct core *c, struct core_partition *p)
 {
 	core_guards_expire(p, rk_now(c->env), c->conf->producer_id_expiration_ms);
-	if (p->log != NULL && !p->broken && c->expiry_wall_ms > 0)
+	if (p->log != NULL && !core_broken(p) && c->expiry_wall_ms > 0)
 		st_log_expire_producers(p->log, c->expiry_wall_ms, c->conf->producer_id_expiration_ms);
 }
 

@@ -90,7 +90,7 @@ add_outdated(struct node_log_ends *x, const struct core_partition *p)
 		x->request.outdated.at = rk_arena_get(&x->arena, PARTITIONS_MAX, sizeof *x->request.outdated.at);
 	if (!x->arena.over)
 		x->request.outdated.at[x->request.outdated.len++] = (struct kp_report_log_ends_req_outdated){
-			.topic_id = p->topic->id, .partition_index = p->index, .min_epoch = p->min_epoch };
+			.topic_id = p->topic->id, .partition_index = p->index, .min_epoch = p->status.min_epoch };
 }
 
 static bool

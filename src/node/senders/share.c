@@ -9,7 +9,7 @@ node_share_leader(struct node *n, struct core_topic *t, int32_t partition)
 	const struct core_partition *p = core_partition(t, partition);
 	int32_t leader;
 
-	if (p != NULL && p->mine)
+	if (p != NULL)
 		return p->leader;
 	return node_partition_leader(n, t->name, partition, &leader) ? leader : -1;
 }

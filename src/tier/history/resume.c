@@ -27,7 +27,7 @@ election_facts(const struct tier_replica *r)
 		f.start = st_log_start(p->log);
 		f.log.end = st_log_end(p->log);
 	}
-	f.complete |= p->broken && f.log.end > 0; /* it takes no records, and no task will run */
+	f.complete |= core_broken(p) && f.log.end > 0; /* it takes no records, and no task will run */
 	return f;
 }
 

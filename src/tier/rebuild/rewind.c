@@ -145,7 +145,7 @@ tier_rewind_prepare(struct core_partition *p, struct core_rewind *request, bool 
 	if (w->phase != READY) {
 		tier_schedule(r);
 		/* The leader may give up a recorded truncation, so one failed read is not enough. */
-		bool proved = !p->truncating || w->last_loss_ms - w->first_loss_ms >= PATIENCE_MS;
+		bool proved = !core_truncating(p) || w->last_loss_ms - w->first_loss_ms >= PATIENCE_MS;
 		return w->phase == IMPOSSIBLE && proved ? RK_NOT_FOUND : RK_NOT_AT_HAND;
 	}
 	RK_RARE("tier: a log is truncated in its remote range");

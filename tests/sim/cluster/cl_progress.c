@@ -111,7 +111,7 @@ replica_on(struct cl *cl, int32_t id, const struct cl_part *part)
 	if (n->state != CL_UP || node_failed(n->node) || !node_ready(n->node))
 		return NULL;
 	struct core_partition *p = core_partition(core_topic_named(n->node->core, rk_str_of(part->topic->name)), part->index);
-	return p != NULL && p->mine && !p->offline && !p->found ? p : NULL;
+	return p != NULL && !core_offline(p) && !p->found ? p : NULL;
 }
 
 static void

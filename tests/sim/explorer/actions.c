@@ -29,12 +29,17 @@ static const struct {
 	{ ex_deliver_response, FREE, 1, FOLLOWER },
 	{ ex_deliver_late_fetch, FREE, 1, ANY },
 	{ ex_unfence, FREE, 1, ANY },
+	{ ex_compact, FREE, EX_RECORDS_MAX, ANY },
+	{ ex_refill, FREE, 1, ANY },
+	{ ex_report_directory, FREE, 1, ANY },
 	{ ex_elect_waiting, FREE, EX_REPORT_VARIANTS, CONTROLLER },
 	{ ex_fence, EX_FENCING, SURE, ANY },
 	{ ex_fence_early, EX_FALSE_ALARM, EX_BROKERS, ANY },
 	{ ex_crash, EX_CRASH, 2 * SURE, ANY },
 	{ ex_lose_disk, EX_LOST_DISK, SURE, ANY },
 	{ ex_roll_back, EX_ROLLBACK, EX_RECORDS_MAX * SURE, ANY },
+	{ ex_flip_epoch, EX_FLIP, 2 * EX_EPOCHS_MAX, ANY },
+	{ ex_lose_segment, EX_MISSING, EX_RECORDS_MAX * SURE, ANY },
 	{ ex_set_min_isr, EX_CONFIG, EX_BROKERS, CONTROLLER },
 	{ ex_override_min_isr, EX_CONFIG, EX_BROKERS, LEADER },
 	{ ex_switch_elr, EX_CONFIG, 1, CONTROLLER },
@@ -55,13 +60,20 @@ ex_fail(const char *literal)
 }
 
 static struct ex_state
-initial_state(uint8_t isr_size, uint8_t min_isr, bool elr)
+initial_state(uint8_t isr_size, uint8_t min_isr, bool elr, uint8_t tombstone)
 {
 	struct ex_state s = { .leaders = 1, .history[0] = { .active = (uint8_t)((1 << ex_scope->brokers) - 1),
 		.last_leader = EX_NOBODY, .min_isr = min_isr, .elr_enabled = elr } };
 
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
 		s.history[0].isr[b] = b < isr_size ? b : EX_NOBODY;
+	if (tombstone > 0) {
+		s.tombstone = tombstone;
+		s.records = EX_RECORDS_MAX;
+		s.broker[0].log = s.broker[1].log = (struct ex_log){ .end = s.records, .synced = s.records, .high = s.records,
+			.record = { 1, 2, 3 } };
+		s.promised = (struct ex_promises){ .committed = s.records, .record = { 1, 2, 3 } };
+	}
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		s.broker[b].leader = EX_NOBODY;
 		ex_take_metadata(&s, b, &s.history[0]);
@@ -78,8 +90,10 @@ ex_initial_states(struct ex_state *to, uint32_t max)
 		for (uint8_t min = 1; min <= EX_BROKERS; min++)
 			for (int elr = !ex_scope->without_elr; elr <= 1; elr++)
 				if (ex_scope->isr_size >> size & 1 && ex_scope->min_isr >> min & 1) {
-					rk_assert(count < max);
-					to[count++] = initial_state(size, min, elr);
+					rk_assert(count + 1 < max);
+					to[count++] = initial_state(size, min, elr, ex_scope->compacts ? 1 : 0);
+					if (ex_scope->compacts)
+						to[count++] = initial_state(size, min, elr, 2);
 				}
 	return count;
 }
@@ -116,6 +130,9 @@ ex_actions(const struct ex_state *s, struct ex_action *to)
 		if (table[kind].step == ex_elect_waiting && s->history[0].leader != EX_NOBODY)
 			continue;
 		if (fault != FREE && !ex_may_happen(s, fault))
+			continue;
+		if (table[kind].step == ex_compact ? !ex_scope->compacts
+		    : (table[kind].step == ex_refill || table[kind].step == ex_report_directory) && ex_scope->each[EX_MISSING] == 0)
 			continue;
 		for (uint8_t b = 0; b < ex_scope->brokers; b++) {
 			if (!acts(s, table[kind].actor, b))
@@ -200,7 +217,7 @@ forget_follower_state(struct ex_state *s)
 		EX_PREFERRED };
 	bool may_elect = s->history[0].leader == EX_NOBODY;
 
-	if (s->deleted != 0 || ex_may_happen(s, EX_DELETION))
+	if (s->deleted != 0 || ex_may_happen(s, EX_DELETION) || ex_scope->detailed)
 		return;
 	may_elect |= s->promised.since_epoch > 0 && ex_scope->each[EX_ROLLBACK] > 0; /* for ex_check_truncation */
 	for (size_t i = 0; i < rk_countof(elects); i++)
@@ -260,7 +277,7 @@ ex_print(const struct ex_state *s)
 		const struct ex_log *log = &s->broker[b].log;
 		printf(" | %d%s: ", b, ex_leads(s, b) ? " leads" : "");
 		for (uint8_t offset = 0; offset < log->end; offset++)
-			putchar(offset < log->start ? '_' : 'a' + log->record[offset] - 1);
+			putchar(offset < log->start ? '_' : (log->gaps | log->missing) >> offset & 1 ? '.' : 'a' + log->record[offset] - 1);
 		printf(" high %d", log->high);
 	}
 	printf("\n");

@@ -20,6 +20,8 @@ ex_ignores(const struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 
 	if (ex_leads(s, b) || k->leader_epoch != d->leader_epoch || (k->trust != EX_IN_SYNC && is_in_sync(d, b)))
 		return false;
+	if (ex_scope->detailed)
+		return false;
 	return k->electable == is_electable(d, b) || !(s->deleted != 0 || ex_may_happen(s, EX_DELETION));
 }
 
@@ -27,21 +29,31 @@ void
 ex_take_metadata(struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 {
 	struct ex_broker *k = &s->broker[b];
-	bool newly = k->leader_epoch != d->leader_epoch || k->leader != d->leader;
+	bool newly = k->leader_epoch != d->leader_epoch || k->leader != d->leader, was_electable = k->electable;
 
 	if (newly) {
 		ex_abandon_request(s, b);
 		k->as_leader = (struct ex_leader){ 0 };
 		k->delayed = (struct ex_response){ 0 };
-		k->start_verified = k->tail_verified = k->diverged = k->next = 0;
+		k->start_verified = k->tail_verified = k->diverged = k->next = k->details.epoch_checked = 0;
 	}
-	if (is_in_sync(d, b))
-		k->trust = EX_IN_SYNC;
 	k->leader = d->leader;
 	k->leader_epoch = d->leader_epoch;
 	k->electable = d->leader != b && is_electable(d, b);
-	if (d->leader == b)
-		ex_leader_take(s, b, d, newly);
+	if (ex_scope->detailed) {
+		k->details.in_isr = ex_isr_bits(d->isr) >> b & 1;
+		k->details.reported_lost = d->lost >> b & 1;
+		k->details.isr = ex_scope->compacts ? (uint8_t)__builtin_popcount(ex_isr_bits(d->isr)) : 0;
+		k->details.fork_epoch = d->unclean_epoch;
+	}
+	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_RECORD, .in_isr = ex_isr_bits(d->isr) >> b & 1 });
+	if (d->leader != b) {
+		(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_FOLLOW, .rejoins = k->electable && !was_electable });
+		return;
+	}
+	k->details.former_high = k->details.safe_end = 0;
+	k->log.flip_end = k->log.listed = k->log.header = 0; /* the model leaves out how a leader repairs a wrong epoch */
+	ex_leader_take(s, b, d, newly);
 }
 
 /* It may skip entries, as the view after a batch of records does, or apply its current one again. */
@@ -68,5 +80,25 @@ ex_override_min_isr(struct ex_state *s, uint8_t b, uint8_t variant)
 	ex_trace("broker %d takes min.insync.replicas to be %d\n", b, variant + 1);
 	s->broker[b].own_min_isr = s->broker[b].as_leader.min_isr = variant + 1;
 	ex_leader_step(s, b, (struct core_isr_event){ .kind = CORE_ISR_FACTS }, EX_NOBODY);
+	return true;
+}
+
+/* One round of the cleaner, up to the offset variant + 1. It removes the record before the tombstone. A later round
+ * removes the tombstone, unless it is the last committed record, or a follower that is catching up needs it. The
+ * cleaner of broker 2, which copies the log, could only remove the record sooner. */
+bool
+ex_compact(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_log *log = &s->broker[b].log;
+	uint8_t end = variant + 1, t = s->tombstone;
+	bool expires = t < log->cleaned && t + 1 < log->high;
+
+	if (b == 2 || end <= t || end < log->cleaned || end > log->high)
+		return false;
+	for (int i = 0; i < EX_BROKERS - 1 && ex_leads(s, b); i++)
+		expires &= !s->broker[b].as_leader.follower[i].catching_up || s->broker[b].as_leader.follower[i].end > t;
+	ex_trace("broker %d compacts its log up to offset %d\n", b, end);
+	log->gaps |= (uint8_t)(1 << (t - 1) | expires << t);
+	log->cleaned = end;
 	return true;
 }

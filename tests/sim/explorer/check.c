@@ -14,7 +14,7 @@ has_committed(const struct ex_state *s, const struct ex_log *log, uint8_t below)
 		uint8_t record = s->promised.record[offset];
 		if (record == 0 || s->deleted >> record & 1)
 			continue;
-		if (offset < log->start || offset >= log->end || log->record[offset] != record)
+		if (offset < log->start || offset >= log->end || log->record[offset] != record || log->missing >> offset & 1)
 			return false;
 	}
 	return true;
@@ -28,6 +28,22 @@ ex_check_truncation(const struct ex_state *s, uint8_t follower, uint8_t offset)
 
 	if (rk_max(offset, log->start) < log->high && !ex_scope->mixed && !(s->forced_out >> follower & 1))
 		ex_fail("a follower drops a committed record");
+}
+
+/* A record that a replica has known to be committed is set aside, unless it was deleted on purpose or has two other
+ * copies. */
+void
+ex_check_deletion(const struct ex_state *s, uint8_t follower, uint8_t offset)
+{
+	const struct ex_log *log = &s->broker[follower].log;
+
+	for (offset = (uint8_t)rk_max(offset, log->start); offset < log->known_high; offset++) {
+		int copies = 0;
+		for (uint8_t b = 0; b < EX_BROKERS; b++)
+			copies += b != follower && s->broker[b].log.record[offset] == log->record[offset];
+		if (copies < 2 && !(s->deleted >> log->record[offset] & 1))
+			ex_fail("a follower deletes a committed record instead of setting it aside");
+	}
 }
 
 bool
@@ -94,8 +110,14 @@ ex_check(struct ex_state *s)
 		if (ex_leads(s, b) && s->broker[b].leader_epoch >= p->since_epoch)
 			note_promises(s, b);
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
-		const struct ex_log *log = &s->broker[b].log;
+		struct ex_log *log = &s->broker[b].log;
 		rk_assert(log->start <= log->high && log->high <= log->end);
+		if (ex_scope->detailed)
+			log->known_high = (uint8_t)rk_max(log->known_high, log->high);
+		if (s->tombstone > 0 && (log->gaps >> (s->tombstone - 1) & 3) == 2)
+			ex_fail("a replica has a record, but not its tombstone");
+		if (d->leader == b && log->missing != 0)
+			ex_fail("a replica that lacks a segment is elected");
 		if (d->leader != EX_NOBODY && isr >> b & 1)
 			s->broker[b].damaged = false;
 		if (s->broker[b].damaged && !ex_scope->mixed) {
@@ -165,6 +187,9 @@ due_candidates(const struct ex_state *s)
 		}
 	if (!ex_scope->mixed && trusted == 0 && may_have_forked(s))
 		return 0;
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		if (s->broker[b].log.missing != 0 && trusted == 0) /* another log must have all that this one had */
+			return d->active == 3 && s->broker[1 - b].log.end == s->broker[b].log.end ? (uint8_t)(1 << (1 - b)) : 0;
 	if (d->active == (1 << ex_scope->brokers) - 1)
 		return due == 0 && d->elr_enabled ? (uint8_t)(1 << d->last_leader) : due;
 	return ex_scope->mixed || trusted > 0 || crashed >= 2 ? due : 0;
@@ -185,6 +210,10 @@ has_recovered(const struct ex_state *s)
 		return false;
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		const struct ex_log *log = &s->broker[b].log;
+		if (log->listed != log->header && d->elr >> b & 1)
+			return true; /* it may wait for the operator to end its eligibility */
+		if (is_active(s, b) && (s->broker[b].details.health != 0 || d->lost >> b & 1))
+			return false;
 		if (is_active(s, b) && (log->end != k->log.end || (!(isr >> b & 1) && (isr & ~d->active) == 0)))
 			return false;
 	}
@@ -208,7 +237,9 @@ catch_up(struct ex_state *s)
 {
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
 		if (is_active(s, b)) {
+			(void)ex_report_directory(s, b, 0);
 			(void)ex_apply_metadata(s, b, 0);
+			(void)ex_refill(s, b, 0);
 			(void)ex_sync(s, b, 0);
 		}
 }

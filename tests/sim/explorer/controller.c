@@ -6,6 +6,7 @@
 struct image {
 	struct kp_partition_record record;
 	int32_t replicas[EX_BROKERS], isr[EX_BROKERS], elr[EX_BROKERS], last_leader;
+	struct rk_uuid directories[EX_BROKERS];
 	struct meta_candidate candidate[EX_BROKERS];
 	struct meta_candidates brokers;
 };
@@ -21,10 +22,13 @@ load(struct image *m, const struct ex_metadata *d, uint8_t sure)
 		.leader_recovery_state = (int8_t)d->recovering, .replicas = { m->replicas, EX_BROKERS }, .isr = { m->isr, 0 },
 		.eligible_leader_replicas = { m->elr, 0 }, .last_known_elr = { &m->last_leader, d->last_leader != EX_NOBODY } };
 	m->last_leader = d->last_leader;
+	r->directories.at = m->directories;
+	r->directories.len = d->lost != 0 ? EX_BROKERS : 0;
 	r->unclean_epoch = d->unclean_epoch;
 	m->brokers = (struct meta_candidates){ m->candidate, ex_scope->brokers };
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		m->replicas[b] = b;
+		m->directories[b] = (struct rk_uuid){ .id[15] = d->lost >> b & 1 ? 2 : 0 }; /* DirectoryId.LOST or UNASSIGNED */
 		if (d->isr[b] != EX_NOBODY)
 			m->isr[r->isr.len++] = d->isr[b];
 		if (d->elr >> b & 1)
@@ -94,8 +98,17 @@ report(const struct ex_state *s, uint8_t b)
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
 		r->epoch[r->epochs - 1] = (struct kp_epoch){ epoch, offset };
 	}
-	if (k->trust == EX_IN_SYNC && electable)
+	if (k->log.missing != 0) {
+		*r = (struct meta_log_report){ .trust = META_LOG_LOST, .incomplete = true, .high = r->high, .end = r->end,
+			.start = r->start, .deleted = r->deleted, .epochs = 1, .epoch = { { r->epoch[0].epoch, r->end - 1 } } };
+		if (!k->details.reported_lost)
+			return false;
+	} else if (k->details.former_high > k->log.end) {
+		r->former_high = k->details.former_high;
+		r->trust = META_LOG_LOST;
+	} else if (k->trust == EX_IN_SYNC && electable) {
 		*r = (struct meta_log_report){ .trust = r->trust, .high = r->high, .end = r->end, .start = -1 };
+	}
 	ex_trace("    with the report of broker %d\n", b);
 	return d->active >> b & 1 && k->leader_epoch == d->leader_epoch && (k->log.synced == k->log.end || electable);
 }
@@ -221,6 +234,7 @@ restart(struct ex_state *s, uint8_t b, struct ex_log log, bool lost, uint8_t sur
 		ex_trace("    (without the ELR, the last member of the ISR stays in it)\n");
 		ex_promises_reset(s);
 	}
+	log.opened_end = ex_scope->detailed ? log.end : 0;
 	*k = (struct ex_broker){ .log = log, .broker_epoch = d.broker_epoch[b], .own_min_isr = k->own_min_isr,
 		.leader = EX_NOBODY, .trust = lost ? EX_LOST : EX_CRASHED, .damaged = k->damaged || lost };
 	s->assigning &= (uint8_t)~(1 << b);
@@ -263,9 +277,65 @@ ex_roll_back(struct ex_state *s, uint8_t b, uint8_t variant)
 	ex_trace("broker %d restarts from a disk snapshot that ends at offset %d, and registers\n", b, end);
 	memset(&log.record[end], 0, EX_RECORDS_MAX - end);
 	log.synced = log.end = end;
+	log.known_high = (uint8_t)rk_min(log.known_high, end);
 	log.high = log.start = log.kept_start;
 	s->broker[b].damaged = true;
 	return restart(s, b, log, false, sure);
+}
+
+/* The epochs of a log still ascend. */
+bool
+ex_flip_epoch(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_log *log = &s->broker[b].log;
+	uint8_t wrong = variant / 2;
+	bool in_batch = variant % 2;
+
+	if (log->end == log->start || wrong > s->history[0].leader_epoch + 1 || wrong == ex_last_epoch(s, log)
+	    || (log->end > 1 && wrong < s->epoch_of[log->record[log->end - 2] - 1]))
+		return false;
+	ex_trace("the last epoch in the %s of broker %d becomes %d\n", in_batch ? "last batch" : "checkpoint", b, wrong);
+	log->listed = log->header = (uint8_t)ex_last_epoch(s, log);
+	log->flip_end = log->end;
+	*(in_batch ? &log->header : &log->listed) = wrong;
+	return ex_crash(s, b, EX_NOBODY);
+}
+
+bool
+ex_lose_segment(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_log log = s->broker[b].log;
+	uint8_t offset = variant / (EX_NOBODY + 1), sure = variant % (EX_NOBODY + 1);
+
+	if (offset >= log.end || offset < log.start || sure == b)
+		return false;
+	ex_trace("broker %d restarts without the segment at offset %d, and registers\n", b, offset);
+	log.missing = (uint8_t)(1 << offset);
+	log.synced = log.end;
+	log.high = log.start;
+	if (!restart(s, b, log, true, sure))
+		return false;
+	rk_assert(ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_MISSING_FILES,
+	    .missing = { .records = true, .untouched = true } }).action == CORE_WITHDRAW);
+	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_FAILURE, .health = CORE_WITHDRAWN });
+	return true;
+}
+
+/* As src/core/dirs/place.c and src/meta/dirs.c. */
+bool
+ex_report_directory(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_metadata d = s->history[0];
+	bool lost = s->broker[b].details.health != 0;
+
+	(void)variant;
+	if (lost == (d.lost >> b & 1))
+		return false;
+	ex_trace("broker %d reports its replica as %s\n", b, lost ? "lost" : "present");
+	d.lost ^= (uint8_t)(1 << b);
+	decide(&d, (struct meta_change){ .election = META_CLEAN, .gone = lost ? b : -1, .back = -1, .always = true },
+	    EX_NOBODY);
+	return commit(s, &d);
 }
 
 static bool

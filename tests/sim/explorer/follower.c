@@ -1,79 +1,35 @@
-/* follower.c - a follower's actions. reconcile.h decides; this file does what src/core/replication/follow.c does.
+/* follower.c - a follower's actions. This file does what src/core/replication/follow.c and dirs/incomplete.c do.
  *
  * A follower's log does not change while it waits for a response, so a request and its response are usually one step.
  * EX_DELAY covers the other cases: a response that arrives after other events, and a request that arrives after its
  * sender has given it up. */
-#include "storage/log/epochs.h"
 #include "tests/sim/explorer/model.h"
 
-/* As st_log_epoch_end. */
-static enum rk_err
-epoch_end(void *arg, int32_t asked, int32_t *epoch, int64_t *end)
+static enum core_action
+decide(struct ex_state *s, uint8_t b, struct core_event e)
 {
-	const struct ex_log_view *v = arg;
-	struct kp_epoch row[EX_RECORDS_MAX + 1];
-	struct st_epochs all = { .at = row, .cap = rk_countof(row) };
+	enum core_action action = ex_replica_step(s, b, e).action;
 
-	for (uint8_t offset = 0; offset < v->log->end; offset++)
-		if (v->log->record[offset] != 0)
-			st_epochs_begin(&all, v->state->epoch_of[v->log->record[offset] - 1], offset);
-	st_epochs_cut_start(&all, v->log->start);
-	if (v->begun >= 0 && asked >= v->begun) {
-		*epoch = v->begun;
-		*end = v->log->end;
-	} else {
-		st_epochs_end(&all, asked, v->log->end, epoch, end);
-	}
-	return RK_OK;
-}
-
-void
-ex_log_view(struct ex_log_view *v, const struct ex_state *s, uint8_t b)
-{
-	const struct ex_broker *k = &s->broker[b];
-
-	*v = (struct ex_log_view){ { k->log.start, k->log.end, epoch_end, v }, s, &k->log,
-		ex_leads(s, b) ? k->leader_epoch : -1 };
+	s->broker[b].next = action == CORE_ASK_END ? EX_LIST_END : action == CORE_ASK_START ? EX_LIST_START : 0;
+	return action;
 }
 
 static void
-restart_log(struct ex_log *log, uint8_t offset)
+append(struct ex_state *s, uint8_t b, const struct ex_response *r)
 {
-	*log = (struct ex_log){ .start = offset, .end = offset, .high = offset };
-}
+	struct ex_log *log = &s->broker[b].log;
 
-static void
-truncate_log(struct ex_log *log, uint8_t offset)
-{
-	for (; log->end > offset; log->end--)
-		log->record[log->end - 1] = 0;
-	log->unchecked &= (uint8_t)((1 << log->end) - 1);
-	log->start = (uint8_t)rk_min(log->start, offset);
-	log->high = (uint8_t)rk_min(log->high, offset);
-}
-
-static enum core_reconcile_action
-decide(struct ex_state *s, uint8_t b, struct core_reconcile_event e)
-{
-	struct ex_broker *k = &s->broker[b];
-	struct ex_log_view log;
-
-	ex_log_view(&log, s, b);
-	struct core_replica_view view = { .log = log.view, .high = k->log.high, .electable = k->electable,
-		.start_verified = k->start_verified, .tail_verified = k->tail_verified };
-	struct core_reconcile_decision d = core_reconcile(&view, &e);
-	k->start_verified |= d.verifies_start;
-	k->tail_verified |= d.verifies_tail;
-	k->next = d.action == CORE_LOG_ASK_END ? EX_LIST_END : d.action == CORE_LOG_ASK_START ? EX_LIST_START : 0;
-	if (d.action == CORE_LOG_TRUNCATE) {
-		ex_check_truncation(s, b, (uint8_t)d.offset);
-		ex_trace("    broker %d truncates to offset %d\n", b, (int)d.offset);
-		truncate_log(&k->log, (uint8_t)d.offset);
-	} else if (d.action == CORE_LOG_SKIP || d.action == CORE_LOG_START_OVER) {
-		ex_trace("    broker %d restarts its log at offset %d\n", b, (int)d.offset);
-		restart_log(&k->log, (uint8_t)d.offset);
-	}
-	return d.action;
+	rk_assert(r->offset == log->end);
+	memcpy(log->record + log->end, r->record, r->count);
+	log->end += r->count;
+	log->gaps |= r->gaps;
+	if (r->count > 0) /* the model knows of no wrong epoch before the last record */
+		log->flip_end = log->listed = log->header = 0;
+	if (ex_scope->detailed)
+		(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_PROGRESS, .offset = r->offset, .high = r->high,
+		    .cleaned = r->cleaned });
+	log->high = (uint8_t)rk_max(log->high, rk_min(r->high, log->end));
+	log->start = (uint8_t)rk_max(log->start, rk_min(r->start, log->high));
 }
 
 /* The next fetch waits until all of this is durable. A crash before that equals a lost response. */
@@ -81,18 +37,19 @@ static void
 take_response(struct ex_state *s, uint8_t b, const struct ex_response *r)
 {
 	struct ex_log *log = &s->broker[b].log;
-	bool served = r->kind == CORE_FETCH_SERVED;
-	enum core_reconcile_action action = decide(s, b, (struct core_reconcile_event){ .kind = r->kind, .epoch = r->epoch,
-	    .offset = served && r->count == 0 ? -1 : r->offset, .leader_start = r->start });
+	bool served = r->kind == CORE_ON_SERVED;
+	struct core_event e = { .kind = r->kind, .epoch = r->epoch, .offset = served && r->count == 0 ? -1 : r->offset,
+		.leader_start = r->start, .high = r->high, .sent_epoch = ex_last_epoch(s, log),
+		.batches = { .any = r->count > 0, .unended = INT64_MAX } };
 
-	s->broker[b].diverged |= r->kind == CORE_FETCH_DIVERGED && r->start > 0 && r->offset <= r->start;
-	if (served && action == CORE_LOG_KEEP) {
-		rk_assert(r->offset == log->end);
-		memcpy(log->record + log->end, r->record, r->count);
-		log->end += r->count;
-		log->high = (uint8_t)rk_max(log->high, rk_min(r->high, log->end));
-		log->start = (uint8_t)rk_max(log->start, rk_min(r->start, log->high));
+	if (r->gaps != 0) {
+		e.batches.gap = __builtin_ctz(r->gaps);
+		e.batches.gap_end = 32 - __builtin_clz(r->gaps);
 	}
+	enum core_action action = decide(s, b, e);
+	s->broker[b].diverged |= r->kind == CORE_ON_DIVERGED && r->start > 0 && r->offset <= r->start;
+	if (served && action == CORE_PROCEED)
+		append(s, b, r);
 	log->synced = log->end;
 	log->kept_start = log->start;
 }
@@ -103,14 +60,16 @@ next_request(struct ex_state *s, uint8_t b, struct ex_fetch *q)
 	struct ex_broker *k = &s->broker[b];
 	const struct ex_log *log = &k->log;
 
-	if (ex_leads(s, b) || k->leader == EX_NOBODY || log->synced != log->end || log->kept_start != log->start)
+	if (ex_leads(s, b) || k->leader == EX_NOBODY || log->synced != log->end || log->kept_start != log->start
+	    || k->details.health >= CORE_BROKEN)
 		return false;
 	k->delayed = (struct ex_response){ 0 }; /* it is lost */
-	if (k->next == 0)
-		(void)decide(s, b, (struct core_reconcile_event){ .kind = CORE_FETCH_DUE });
+	for (enum core_action action = CORE_REWIND; k->next == 0 && action == CORE_REWIND;)
+		if ((action = decide(s, b, (struct core_event){ .kind = CORE_ON_FETCH_DUE })) == CORE_WAIT_INELIGIBLE)
+			return false;
 	*q = (struct ex_fetch){ .kind = k->next == 0 ? EX_FETCH : k->next, .from = b, .to = k->leader,
 		.leader_epoch = k->leader_epoch, .broker_epoch = k->broker_epoch, .offset = log->end, .start = log->kept_start,
-		.last_epoch = (int8_t)(log->end > log->start ? s->epoch_of[log->record[log->end - 1] - 1] : -1) };
+		.last_epoch = (int8_t)ex_last_epoch(s, log) };
 	ex_trace("broker %d %s broker %d", b, q->kind == EX_FETCH ? "fetches from"
 	    : q->kind == EX_LIST_END ? "asks for the log end of" : "asks for the log start of", q->to);
 	return true;
@@ -123,7 +82,7 @@ exchange(struct ex_state *s, uint8_t b, uint8_t max, struct ex_response *r)
 
 	if (!next_request(s, b, &q) || !ex_serve(s, &q, max, r))
 		return false;
-	if (r->kind == CORE_FETCH_SERVED)
+	if (r->kind == CORE_ON_SERVED)
 		ex_check_prefix(s, q.to, b);
 	return true;
 }
@@ -190,4 +149,25 @@ ex_deliver_late_fetch(struct ex_state *s, uint8_t b, uint8_t variant)
 		return false;
 	ex_trace("the abandoned fetch of broker %d reaches broker %d\n", b, s->late.to);
 	return ex_serve(s, &s->late, 0, &r);
+}
+
+bool
+ex_refill(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_broker *k = &s->broker[b];
+	uint8_t high = k->log.high;
+
+	(void)variant;
+	if (k->details.health == 0)
+		return false;
+	ex_trace("the refill timer of broker %d fires\n", b);
+	struct core_event e = { .kind = CORE_ON_REFILL_TIMER, .in_isr = k->details.in_isr,
+		.in_elr = k->electable && !k->details.in_isr, .reported_lost = k->details.reported_lost };
+	if (ex_replica_step(s, b, e).action != CORE_REPLACE)
+		return true;
+	ex_trace("    it sets its folder aside\n");
+	k->log = (struct ex_log){ 0 };
+	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_REPLACED });
+	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_FORMER_LOG, .high = high });
+	return true;
 }

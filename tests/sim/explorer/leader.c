@@ -36,7 +36,7 @@ load(struct real *r, const struct ex_leader *l, uint8_t b)
 	for (uint8_t i = 0; i < FOLLOWERS; i++) {
 		const struct ex_follower *f = &l->follower[i];
 		r->follower[i] = (struct core_follower){ .id = i + (i >= b), .isr = f->flags & ISR, .elr = f->flags & ELR,
-			.proposed = f->flags & PROPOSED, .lagging = f->flags & LAGGING, .active = f->flags & ACTIVE,
+			.proposed = f->flags & PROPOSED, .lagging = f->flags & LAGGING, .active = f->flags & ACTIVE, .lost = f->lost,
 			.registered = f->registered, .failed = -1, .end = f->end, .start = f->start, .epoch = f->epoch,
 			.fetch_end = f->fetch_end, .fetch_ms = time_of(f->flags, FETCHED), .seen_ms = time_of(f->flags, SEEN),
 			.caught_ms = time_of(f->flags, CAUGHT_UP) };
@@ -58,7 +58,8 @@ store(struct ex_leader *l, const struct real *r)
 			| f->lagging * LAGGING | f->active * ACTIVE | (f->fetch_ms == NOW_MS) * FETCHED
 			| (f->seen_ms == NOW_MS) * SEEN | (f->caught_ms == NOW_MS) * CAUGHT_UP),
 			.registered = (int8_t)f->registered, .end = (int8_t)f->end, .start = (int8_t)f->start,
-			.epoch = (int8_t)f->epoch, .owes = l->follower[i].owes,
+			.epoch = (int8_t)f->epoch, .owes = l->follower[i].owes, .catching_up = l->follower[i].catching_up,
+			.lost = f->lost,
 			/* Its only use is to carry a recent fetch_ms over to caught_ms. */
 			.fetch_end = (int8_t)(f->fetch_ms == NOW_MS && f->caught_ms != NOW_MS ? f->fetch_end : 0) };
 	}
@@ -126,6 +127,8 @@ ex_leader_take(struct ex_state *s, uint8_t b, const struct ex_metadata *d, bool 
 		for (uint8_t i = 0; i < FOLLOWERS; i++)
 			r.follower[i] = core_isr_follower(i + (i >= b));
 	}
+	for (struct core_follower *f = r.follower; f < r.follower + FOLLOWERS; f++)
+		f->lost = d->lost >> f->id & 1;
 	step(s, b, &r, &(struct core_isr_event){ .kind = CORE_ISR_RECORD,
 	    .record = { .partition_epoch = d->partition_epoch, .leader = b, .isr = isr,
 		.isr_len = __builtin_popcount(ex_isr_bits(d->isr)), .elr = elr, .elr_len = list_of(d->elr, elr),
@@ -368,18 +371,18 @@ ex_serve(struct ex_state *s, const struct ex_fetch *q, uint8_t max, struct ex_re
 		return false;
 	*r = (struct ex_response){ .used = true };
 	if (q->kind != EX_FETCH) {
-		r->kind = q->kind == EX_LIST_END ? CORE_LISTED_END : CORE_LISTED_START;
+		r->kind = q->kind == EX_LIST_END ? CORE_ON_LISTED_END : CORE_ON_LISTED_START;
 		r->offset = q->kind == EX_LIST_END ? k->log.end : k->log.start;
 		return true;
 	}
 	ex_log_view(&log, s, q->to);
 	if (core_reconcile_fetch(&log.view, k->leader_epoch, q->offset, q->last_epoch, &epoch, &end) != RK_OK) {
-		r->kind = CORE_FETCH_OUT_OF_RANGE;
+		r->kind = CORE_ON_OUT_OF_RANGE;
 		return true;
 	}
 	r->start = k->log.start;
 	if (epoch >= 0) {
-		r->kind = CORE_FETCH_DIVERGED;
+		r->kind = CORE_ON_DIVERGED;
 		r->epoch = (uint8_t)epoch;
 		r->offset = (uint8_t)end;
 		r->high = k->log.high > end ? (uint8_t)(end + 1) : 0; /* only this comparison matters */
@@ -390,12 +393,18 @@ ex_serve(struct ex_state *s, const struct ex_fetch *q, uint8_t max, struct ex_re
 		return false;
 	if (q->offset >= f->owes)
 		f->owes = 0;
+	if (ex_scope->compacts && q->offset != f->end)
+		f->catching_up = q->offset < rk_max(k->log.high, k->as_leader.epoch_start);
 	ex_leader_step(s, q->to, (struct core_isr_event){ .kind = CORE_ISR_FETCH, .epoch = q->broker_epoch,
 	    .offset = q->offset, .start = q->start }, q->from);
-	r->kind = CORE_FETCH_SERVED;
+	r->kind = CORE_ON_SERVED;
 	r->offset = q->offset;
 	r->high = k->log.high;
 	r->count = (uint8_t)rk_min(max, k->log.end - q->offset);
+	while (r->count > 0 && k->log.gaps >> (q->offset + r->count - 1) & 1)
+		r->count++;
+	r->gaps = (uint8_t)(k->log.gaps & ((1 << r->count) - 1) << q->offset);
+	r->cleaned = r->count > 0 ? k->log.cleaned : 0;
 	memcpy(r->record, k->log.record + q->offset, r->count);
 	return true;
 }

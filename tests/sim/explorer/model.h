@@ -1,14 +1,14 @@
 /* model.h - one partition on three brokers, small enough to visit every state.
  *
- * Every decision is made by the server's own functions: isr.h, reconcile.h and election.h. The model supplies what
- * surrounds them: logs of single-record batches, the metadata log, the network and the faults.
+ * Every decision is made by the server's own functions: isr.h, core_replica_step and election.h. The model supplies
+ * what surrounds them: logs of single-record batches, the metadata log, the network and the faults.
  *
  * A state is plain bytes without padding or pointers. Fields that are not in use are zero, so equal situations have
  * equal bytes. Time is abstract: a timestamp is either recent, or older than replica.lag.time.max.ms. */
 #ifndef EX_MODEL_H
 #define EX_MODEL_H
+#include "src/core/replica/status.h"
 #include "src/core/replication/isr.h"
-#include "src/core/replication/reconcile.h"
 
 enum { EX_BROKERS = 3, EX_NOBODY = 3, EX_RECORDS_MAX = 3, EX_HISTORY_MAX = 3, EX_COPIES_MAX = 8 };
 
@@ -25,6 +25,8 @@ enum ex_fault {
 	EX_UNCLEAN,   /* an unclean leader election */
 	EX_DELAY,     /* other events happen while a broker waits for a response */
 	EX_FALSE_ALARM, /* a running broker is taken for hung, and is fenced if the partition can do without it */
+	EX_FLIP,      /* a broker restarts with a wrong epoch for its last record, in the checkpoint or in the batch */
+	EX_MISSING,   /* a broker restarts without the segment of one record */
 	EX_FAULTS
 };
 
@@ -41,12 +43,14 @@ struct ex_scope {
 	uint8_t isr_size;        /* likewise */
 	bool without_elr;        /* also start without the ELR */
 	bool mixed;              /* the brokers do not report their logs, as those of Kafka and earlier releases */
+	bool detailed;           /* a follower keeps its whole status, and the records that it deletes are checked */
+	bool compacts;           /* brokers 0 and 1 begin with all records, of which one may be a tombstone */
 };
 
 struct ex_metadata {
 	uint8_t leader, leader_epoch, partition_epoch, recovering;
 	uint8_t isr[EX_BROKERS];  /* in order, filled up with EX_NOBODY */
-	uint8_t elr, active;      /* brokers, as bits */
+	uint8_t elr, active, lost; /* brokers, as bits; lost: the replica is in the LOST directory */
 	uint8_t last_leader, unclean_epoch;
 	uint8_t broker_epoch[EX_BROKERS];
 	uint8_t min_isr, elr_enabled;
@@ -58,6 +62,11 @@ struct ex_log {
 	/* Serial numbers from 1; 0: none. Those below the start stay, as they do in the producer state. */
 	uint8_t record[EX_RECORDS_MAX];
 	uint8_t unchecked; /* offsets, as bits, at which a difference could not be noticed (ex_check_prefix) */
+	uint8_t gaps, missing; /* offsets, as bits, whose records the cleaner has removed, or that are in a lost segment */
+	uint8_t cleaned;
+	uint8_t flip_end, listed, header; /* the record before flip_end has these epochs in the checkpoint and the batch */
+	uint8_t opened_end;
+	uint8_t known_high;    /* for the checker: the highest that the high watermark has been, in any process */
 };
 
 /* An AlterPartition request. */
@@ -72,6 +81,7 @@ struct ex_follower {
 	uint8_t flags;
 	int8_t registered, end, start, epoch, fetch_end;
 	uint8_t owes; /* for the checker: it was behind this offset when the lag time passed, and still is */
+	uint8_t catching_up, lost;
 };
 
 /* A struct core_isr, and the leader's request in flight. */
@@ -92,8 +102,9 @@ struct ex_fetch {
 
 struct ex_response {
 	uint8_t used;
-	uint8_t kind; /* enum core_reconcile_kind */
+	uint8_t kind; /* enum core_event_kind */
 	uint8_t epoch, offset, start, high, count, record[EX_RECORDS_MAX];
+	uint8_t gaps, cleaned;
 };
 
 struct ex_broker {
@@ -107,6 +118,12 @@ struct ex_broker {
 	struct ex_leader as_leader;
 	/* As a follower. */
 	uint8_t electable, start_verified, tail_verified;
+	struct ex_details { /* zero unless the scope is detailed */
+		uint8_t health; /* from CORE_REFILLING on; trust tells the others apart */
+		uint8_t in_isr, reported_lost, isr, fork_epoch;
+		uint8_t epoch_checked, former_high;
+		uint8_t safe_end, source_cleaned, copy_epoch, reached_high; /* UINT8_MAX stands for INT64_MAX */
+	} details;
 	uint8_t diverged; /* for the checker: since its last accepted fetch, it was told of a divergence at a log start */
 	uint8_t next; /* the kind of its next request; 0: a fetch */
 	struct ex_response delayed;
@@ -129,6 +146,7 @@ struct ex_state {
 	uint8_t records, epoch_of[EX_RECORDS_MAX];
 	struct ex_promises promised;
 	uint8_t deleted;                            /* records that a leader has deleted, as bits */
+	uint8_t tombstone;                          /* the offset of a record that deletes the previous one; 0: none */
 	uint8_t forced_out;   /* for the checker: brokers, as bits, that have not been in sync since an unclean election */
 	uint8_t leaders, used[EX_FAULTS];
 };
@@ -171,12 +189,13 @@ void ex_print(const struct ex_state *);
 /* --- controller.c */
 /* The variant of ex_elect_waiting has a bit for each broker whose report has arrived. */
 enum { EX_REPORT_VARIANTS = 1 << EX_BROKERS };
-ex_step ex_roll_back;
+enum { EX_EPOCHS_MAX = 5 };
+ex_step ex_roll_back, ex_flip_epoch, ex_lose_segment, ex_report_directory;
 ex_step ex_fence, ex_fence_early, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean,
     ex_set_min_isr, ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 
 /* --- broker.c */
-ex_step ex_apply_metadata, ex_override_min_isr;
+ex_step ex_apply_metadata, ex_override_min_isr, ex_compact;
 void ex_take_metadata(struct ex_state *, uint8_t broker, const struct ex_metadata *);
 bool ex_ignores(const struct ex_state *, uint8_t broker, const struct ex_metadata *); /* applying it changes nothing */
 
@@ -195,6 +214,9 @@ bool ex_leader_sufficient(const struct ex_state *, uint8_t broker);
 /* --- follower.c */
 enum { EX_LOSE_RESPONSE, EX_ONE_RECORD, EX_ALL_RECORDS, EX_FOLLOW_VARIANTS };
 ex_step ex_follow, ex_delay_response, ex_deliver_response, ex_abandon_fetch, ex_deliver_late_fetch;
+ex_step ex_refill;
+
+/* --- replica.c */
 struct ex_log_view {
 	struct core_log_view view;
 	const struct ex_state *state;
@@ -202,11 +224,15 @@ struct ex_log_view {
 	int32_t begun; /* the leader epoch, if the broker leads; otherwise -1 */
 };
 void ex_log_view(struct ex_log_view *, const struct ex_state *, uint8_t broker);
+int32_t ex_last_epoch(const struct ex_state *, const struct ex_log *); /* as the checkpoint has it; -1: it is empty */
+/* Applies the event with core_replica_step, and carries out a confirmation of the epoch or a rewind. */
+struct core_decision ex_replica_step(struct ex_state *, uint8_t broker, struct core_event);
 
 /* --- check.c */
 void ex_check(struct ex_state *); /* also notes new promises */
 void ex_check_prefix(struct ex_state *, uint8_t leader, uint8_t follower);
 void ex_check_truncation(const struct ex_state *, uint8_t follower, uint8_t offset);
+void ex_check_deletion(const struct ex_state *, uint8_t follower, uint8_t offset); /* of the records from there on */
 void ex_promises_reset(struct ex_state *);
 bool ex_had_accident(const struct ex_state *); /* a replica has lost records, and has not caught up since */
 void ex_check_election(struct ex_state *); /* after one that compared logs */

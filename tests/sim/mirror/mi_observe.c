@@ -77,7 +77,7 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	if (p->leader_epoch == l->epoch && s.shared_end >= l->high && !l->unsynced && !missed_restart(l, p))
 		return;
 	bool commits = p->log != NULL && p->high > l->high; /* the model must not add batches to an outdated path */
-	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || may_lack_records(n, p)
+	if (!commits && (p->found || core_offline(p) || core_stopping(n->node->core) || may_lack_records(n, p)
 	    || core_check_leader(p, -1) != RK_OK))
 		return;
 	bool compares = (p->leader_epoch > l->epoch || l->unsynced) && p->log != NULL && (l->unclean || l->may_truncate);
@@ -117,7 +117,7 @@ observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
 	bool was_read_only = l->read_only_at[n->id - 1];
 
-	l->led_by[n->id - 1] = p->leads && !p->truncating; /* such a leader serves nobody */
+	l->led_by[n->id - 1] = p->leads && !core_truncating(p); /* such a leader serves nobody */
 	l->epoch_at[n->id - 1] = p->leader_epoch;
 	l->read_only_at[n->id - 1] = core_read_only(p);
 	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */
@@ -128,9 +128,9 @@ observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	}
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));
-	if (p->leads && !p->truncating && p->leader_epoch >= l->epoch)
+	if (p->leads && !core_truncating(p) && p->leader_epoch >= l->epoch)
 		check_leader(l, n, p);
-	if (p->log == NULL || p->truncating || p->high <= l->high || p->leader_epoch < l->cut_epoch)
+	if (p->log == NULL || core_truncating(p) || p->high <= l->high || p->leader_epoch < l->cut_epoch)
 		return;
 	if (p->leads || (led && l->leader == n->id)) {
 		l->still_stopped = l->site->undid_stop && (!core_read_only(p) || !was_read_only);

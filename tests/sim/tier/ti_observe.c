@@ -166,7 +166,7 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	if (l->unconfirmed)
 		ti_restore_observe(l, p);
 	bool unclean = (l->unclean_leaders >> n->id & 1) != 0;
-	bool readable = !p->offline || (unclean && p->log != NULL); /* followers truncate to a failed log too */
+	bool readable = !core_offline(p) || (unclean && p->log != NULL); /* followers truncate to a failed log too */
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && readable && !core_stopping(n->node->core)
 	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
 
@@ -206,7 +206,7 @@ ti_observe_high(struct core_partition *p, int64_t high)
 {
 	const struct ti_log *l = ti.cl == NULL || ti.dropping ? NULL : ti_log_of(p);
 
-	if (l != NULL && !p->truncating && p->leader_epoch < l->branch_epoch && l->high[core_of(p)->node_id - 1] >= 0
+	if (l != NULL && !core_truncating(p) && p->leader_epoch < l->branch_epoch && l->high[core_of(p)->node_id - 1] >= 0
 	    && high > rk_max(l->high[core_of(p)->node_id - 1], st_log_start(p->log)) && st_log_epochs(p->log) != NULL)
 		ti_commit(local_batch_before(l, p->log, high), p->leader_epoch);
 }
