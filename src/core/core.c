@@ -97,7 +97,6 @@ forget_log(struct core_partition *p)
 	st_log_watch(log, NULL, NULL);
 	p->log = NULL;
 	p->found = false;
-	p->unsynced = false;
 	if (st_log_delete(log) != RK_OK) {
 		st_log_free(log);
 		rk_say(RK_ERROR,
@@ -117,7 +116,7 @@ queue_deletion(struct core_partition *p)
 		return false;
 	st_deletion_queue(d, p->topic->name, p->index, p->topic->id, p->log, p->topic->rules.file_delete_delay_ms);
 	p->log = NULL;
-	p->found = p->unsynced = false;
+	p->found = false;
 	core_dirs_tick(core_of(p));
 	return true;
 }
@@ -183,10 +182,11 @@ replace_partition(struct core_partition *p, const struct meta_view *view, const 
 	core_cached_soon(t->core);
 	core_partition_free(p);
 	p = core_partition_make(t, r->partition_id);
-	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_REPLACED });
 	core_lies_in(p, dir);
 	take_partition(t, view, r);
-	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_FORMER_LOG, .high = high });
+	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_REPLACED, .high = high });
+	core_place(p);
+	core_refill_soon(p);
 }
 
 static void
@@ -921,8 +921,7 @@ send_away(struct core_partition *p)
 	if (p->set != NULL && p->set->isr.count > 0) {
 		core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 	} else if (!rk_list_empty(&p->fetches)) {
-		p->moved = true;
-		core_touch(p);
+		core_wake_readers(p);
 	}
 }
 

@@ -166,10 +166,8 @@ take_leadership(struct core_partition *p, const struct kp_partition_record *r, b
 	core_set_take(p, r, newly);
 	if (newly)
 		core_notify_role(p);
-	if (newly && !rk_list_empty(&p->fetches)) {
-		p->moved = true; /* a fetch that named the old epoch is to learn of the new one */
-		core_touch(p);
-	}
+	if (newly && !rk_list_empty(&p->fetches))
+		core_wake_readers(p); /* a fetch that named the old epoch is to learn of the new one */
 	rk_assert(p->follow == NULL && p->leads);
 }
 
@@ -263,10 +261,8 @@ core_cut_off(struct core *c, bool off)
 	for (struct core_topic *t = core_topics_walk(c, NULL); off && t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || rk_list_empty(&p->fetches))
-				continue;
-			p->moved = true; /* those who wait are told so */
-			core_touch(p);
+			if (p != NULL && !rk_list_empty(&p->fetches))
+				core_wake_readers(p); /* those who wait are told so */
 		}
 }
 

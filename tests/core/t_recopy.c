@@ -210,6 +210,33 @@ START_TEST(a_clock_that_stood_still_hides_no_absence)
 }
 END_TEST
 
+static int64_t
+date_of(void *changed_ms, enum core_probe what, int64_t offset)
+{
+	(void)offset;
+	if (what == CORE_RETENTION_SINCE)
+		return *(int64_t *)changed_ms;
+	return what == CORE_BUSY ? 0 : b.w.wall_ms;
+}
+
+/* The follower's last record is from now, and the controller has dated a change of delete.retention.ms so. */
+static enum core_action
+action_at_gap(int64_t changed_ms)
+{
+	struct core_facts facts = { .log.end = 4, .probe = date_of, .arg = &changed_ms, .delete_retention_ms = DAY };
+	struct core_event served = { .kind = CORE_ON_SERVED, .offset = 9, .high = 10,
+		.batches = { .any = true, .gap = 4, .gap_end = 9, .horizon_ms = INT64_MAX, .unended = INT64_MAX } };
+
+	return core_replica_step(&(struct core_status){ 0 }, &(struct core_following){ 0 }, &facts, &served).action;
+}
+
+START_TEST(a_clock_that_stepped_back_hides_no_change_of_the_retention)
+{
+	ck_assert_int_eq(action_at_gap(b.w.wall_ms - HOUR), CORE_PROCEED);
+	ck_assert_int_eq(action_at_gap(b.w.wall_ms - 4 * MINUTE), CORE_REWIND);
+}
+END_TEST
+
 START_TEST(a_future_timestamp_hides_no_absence)
 {
 	config_is("t", "message.timestamp.after.max.ms", "999999999");
@@ -541,6 +568,7 @@ main(void)
 	const TTest *const all[] = { a_follower_that_missed_a_tombstone_loses_the_key, a_batch_that_lacks_a_record_is_a_gap,
 		a_short_absence_needs_no_copy, a_long_absence_without_compaction_needs_no_copy,
 		a_topic_that_is_no_longer_compacted_is_copied_too, a_clock_that_stood_still_hides_no_absence,
+		a_clock_that_stepped_back_hides_no_change_of_the_retention,
 		a_future_timestamp_hides_no_absence, a_replica_keeps_its_log_until_it_knows_that_it_is_not_electable,
 		the_second_copy_is_saved_until_the_replica_is_in_sync, a_third_copy_is_not_saved,
 		the_saved_log_outlives_an_unclean_election, an_interrupted_copy_begins_again_and_saves_no_more_files,

@@ -66,7 +66,6 @@ examine(struct core_partition *p)
 	}
 	(action == CORE_WITHDRAW ? withdraw : keep_read_only)(p, d, &m);
 	core_fail(p, action == CORE_WITHDRAW ? CORE_WITHDRAWN : CORE_INCOMPLETE);
-	p->unsynced = false;
 	core_move_drop(p);
 	core_problem_replica(p, CORE_REPLICA_FAILED, RK_KAFKA_STORAGE_ERROR,
 	    "rejects writes on this broker, because files of its log are missing");

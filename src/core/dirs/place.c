@@ -161,7 +161,6 @@ static void
 take_offline(struct core_partition *p)
 {
 	core_fail(p, CORE_OFFLINE);
-	p->unsynced = false;
 	core_place(p);
 	core_wake_all(p, RK_KAFKA_STORAGE_ERROR);
 }

@@ -55,157 +55,94 @@ core_offsets_open(struct core_partition *p, struct st_log *log)
 
 /* --- rewinding */
 static enum rk_err
-postponed(struct core_partition *p, int64_t offset, enum rk_err err)
+delete_records(struct core_partition *p, const struct core_rewind *r)
 {
-	struct core *c = core_of(p);
-	char path[PATH_MAX];
-
-	rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR,
-	    "%s: the leader (broker %d) does not have the records from offset %" PRId64 " on, and saving them to .cut files "
-	    "before truncation failed (%s). Nothing is deleted, and replication is paused. Free disk space, or check the "
-	    "disk.", st_log_path(p->log, path), p->leader, offset, rk_err_name(err));
+	if (r->kind == CORE_TRUNCATE)
+		return st_log_truncate(p->log, r->offset);
+	if (r->kind == CORE_REBUILD && r->remote_start < r->offset)
+		return st_log_rebuild(p->log, r->remote_start, r->offset, r->epochs, r->producers);
+	enum rk_err err = st_log_restart(p->log, r->offset);
+	if (err == RK_NO_SPACE && r->kind == CORE_SKIP_AHEAD) /* makes room, since a follower does not apply retention.ms */
+		(void)core_raise_start(p, st_log_end(p->log), CORE_DELETE_SEGMENTS);
 	return err;
+}
+
+static enum rk_err
+set_records_aside(struct core_partition *p, const struct core_rewind *r, int64_t *bytes)
+{
+	struct st_log *log = p->log;
+
+	if (r->kind == CORE_RECOPY)
+		return st_stale_restart(log, r->offset, bytes);
+	if (r->kind == CORE_REBUILD && r->remote_start < r->offset)
+		return st_log_rebuild_aside(log, &(struct st_rebuild){ r->remote_start, r->offset, r->epochs, r->producers }, bytes);
+	if (r->kind != CORE_TRUNCATE)
+		return st_log_restart_aside(log, r->offset, bytes);
+	if (r->producers.at == NULL || r->offset <= st_log_start(log))
+		return st_log_truncate_aside(log, r->offset, bytes);
+	const struct st_rebuild b = { st_log_start(log), r->offset, st_log_epochs(log), r->producers };
+	return b.epochs == NULL ? RK_KAFKA_STORAGE_ERROR : st_log_rebuild_aside(log, &b, bytes);
 }
 
 static void
-report_truncated_aside(struct core_partition *p, int64_t offset, int64_t end)
+log_set_aside(struct core_partition *p, const struct core_rewind *r, int64_t first, int64_t end)
 {
+	const char *why = "has another history than this replica";
+	enum rk_level level = RK_WARN;
 	char path[PATH_MAX];
 
-	if (core_read_only(p)) {
-		rk_say(RK_WARN, "%s-%d: truncated this mirror topic's log from offset %" PRId64 " to %" PRId64 " to match the leader "
-		    "(broker %d). The records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, end, offset,
-		    p->leader, st_log_path(p->log, path));
-		return;
-	}
-	if (offset >= p->high) {
+	if (r->kind == CORE_SKIP_AHEAD) {
+		why = "starts after them, and may have lost them. If DeleteRecords removed them, delete the files";
+	} else if (r->kind == CORE_RESTART) {
+		RK_RARE("rewind: a follower shares no record with its leader");
+	} else if (r->kind == CORE_TRUNCATE && core_read_only(p)) {
+		why = "has truncated this mirror topic";
+	} else if (r->kind == CORE_TRUNCATE && r->offset >= p->high) {
 		RK_RARE("rewind: records of an earlier process are set aside");
-		rk_say(RK_WARN,
-		    "%s-%d: truncated the log because the leader (broker %d) does not have offsets "
-		    "%" PRId64 " to %" PRId64 ". They were written before this node restarted, so it is unknown whether they were "
-		    "committed. The records are saved in %s/*.cut; see doc/recovery.md.",
-		    p->topic->name.at, p->index, p->leader, offset, end - 1, st_log_path(p->log, path));
-		return;
+		why = "does not have them. They were written before this node restarted, so they may have been committed";
+	} else if (r->kind == CORE_TRUNCATE) {
+		RK_RARE("rewind: a follower truncates below its high watermark");
+		core_of(p)->committed_truncations++;
+		level = RK_ERROR;
+		why = "lacks records below the high watermark (an unclean leader election, or it lost its disk)";
 	}
-	RK_RARE("rewind: a follower truncates below its high watermark");
-	core_of(p)->committed_truncations++;
-	rk_say(RK_ERROR,
-	    "%s-%d: broker %d became leader without records that were committed here (an unclean leader election, or it lost "
-	    "its disk). Truncated the log from offset %" PRId64 " to %" PRId64 ", below the high watermark "
-	    "%" PRId64 ". The records are saved in %s/*.cut; doc/recovery.md describes how to restore them.",
-	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
+	rk_say(level, "%s-%d: removed the offsets %" PRId64 " to %" PRId64 " from the log, because the leader (broker %d) %s. "
+	    "The records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, first, end - 1, p->leader,
+	    why, st_log_path(p->log, path));
 }
 
+/* Changes only the log. A leader's caller writes its own log line. */
 static enum rk_err
-truncate_aside(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+change_log(struct core_partition *p, const struct core_rewind *r, bool aside)
 {
-	if (r->producers.at == NULL || r->offset <= st_log_start(p->log))
-		return st_log_truncate_aside(p->log, r->offset, aside_bytes);
-	const struct st_rebuild b = { st_log_start(p->log), r->offset, st_log_epochs(p->log), r->producers };
-	return b.epochs == NULL ? RK_KAFKA_STORAGE_ERROR : st_log_rebuild_aside(p->log, &b, aside_bytes);
-}
-
-/* The functions of the kinds change only the log. With aside_bytes NULL, they delete the records. A leader's caller
- * writes its own log line. */
-static enum rk_err
-truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
-{
-	int64_t end = st_log_end(p->log);
-	enum rk_err err;
-
-	if (aside_bytes == NULL) {
-		err = st_log_truncate(p->log, r->offset);
-		if (err == RK_OK && r->offset < end && !r->quiet)
-			core_log_truncated(p, end);
-		return err;
-	}
-	err = truncate_aside(p, r, aside_bytes);
-	if (p->leads)
-		return err;
-	if (err != RK_OK)
-		return postponed(p, r->offset, err);
-	report_truncated_aside(p, r->offset, end);
-	return RK_OK;
-}
-
-static enum rk_err
-restart_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
-{
-	int64_t first = st_log_start(p->log);
-	char path[PATH_MAX];
-	enum rk_err err = st_log_restart_aside(p->log, r->offset, aside_bytes);
-
-	if (p->leads)
-		return err;
-	if (err != RK_OK)
-		return postponed(p, first, err);
-	RK_RARE("rewind: a follower shares no record with its leader");
-	rk_say(RK_WARN, "%s-%d: this replica cannot continue its log from the leader's (broker %d), and restarts at offset %"
-	    PRId64 ". Its records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader,
-	    r->offset, st_log_path(p->log, path));
-	return RK_OK;
-}
-
-static enum rk_err
-skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
-{
-	int64_t first = st_log_start(p->log), end = st_log_end(p->log);
-	char path[PATH_MAX];
-	enum rk_err err;
-
-	rk_assert(r->offset >= end && !p->leads);
-	if (aside_bytes == NULL) {
-		err = st_log_restart(p->log, r->offset);
-		if (err == RK_NO_SPACE) /* makes room for the next attempt, since a follower does not apply retention.ms */
-			(void)core_raise_start(p, end, CORE_DELETE_SEGMENTS);
-	} else {
-		err = st_log_restart_aside(p->log, r->offset, aside_bytes);
-		if (err != RK_OK)
-			return postponed(p, first, err);
-		rk_say(RK_WARN, "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not "
-		    "expired them. The records are saved in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise "
-		    "see doc/recovery.md.", p->topic->name.at, p->index, p->leader, first, end - 1, st_log_path(p->log, path));
-	}
-	if (err != RK_OK)
-		return err;
-	RK_RARE("rewind: a follower skips to its leader's log start");
-	core_log_restarted(p, end);
-	return RK_OK;
-}
-
-static enum rk_err
-rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
-{
-	const struct st_rebuild b = { r->remote_start, r->offset, r->epochs, r->producers };
-	int64_t first = st_log_local_start(p->log), end = st_log_end(p->log);
+	struct core *c = core_of(p);
+	int64_t first = r->kind == CORE_TRUNCATE ? r->offset : st_log_local_start(p->log);
+	int64_t end = st_log_end(p->log), bytes = 0;
+	enum rk_err err = aside ? set_records_aside(p, r, &bytes) : delete_records(p, r);
 	char path[PATH_MAX];
 
-	rk_assert(r->remote_start <= r->offset);
-	if (r->remote_start == r->offset)
-		return aside_bytes == NULL ? st_log_restart(p->log, r->offset) : st_log_restart_aside(p->log, r->offset, aside_bytes);
-	if (aside_bytes == NULL)
-		return st_log_rebuild(p->log, b.start, b.end, b.epochs, b.producers);
-	enum rk_err err = st_log_rebuild_aside(p->log, &b, aside_bytes);
-	if (err == RK_OK && !p->leads)
-		rk_say(RK_WARN, "%s-%d: the leader (broker %d) has another history than this replica. The local offsets %" PRId64
-		    " to %" PRId64 " are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader, first,
-		    end - 1, st_log_path(p->log, path));
-	return err;
-}
-
-static enum rk_err
-recopy_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
-{
-	int64_t end = st_log_end(p->log);
-	bool keeps = aside_bytes != NULL;
-	enum rk_err err = keeps ? st_stale_restart(p->log, r->offset, aside_bytes) : st_log_restart(p->log, r->offset);
-
-	if (err == RK_OK)
+	c->set_aside_bytes += err == RK_OK ? (uint64_t)bytes : 0;
+	if (err != RK_OK && aside && !p->leads)
+		rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR, "%s: the leader (broker %d) does not have the records "
+		    "from offset %" PRId64 " on, and saving them to .cut files before truncation failed (%s). Nothing is "
+		    "deleted, and replication is paused. Free disk space, or check the disk.", st_log_path(p->log, path), p->leader,
+		    first, rk_err_name(err));
+	if (err != RK_OK || p->leads)
+		return err;
+	if (r->kind == CORE_RECOPY)
 		rk_say(RK_WARN, "%s-%d: the leader (broker %d) has compacted its log beyond offset %" PRId64 ", where this replica "
 		    "ended, and may have removed tombstones or transaction markers (delete.retention.ms). Copying the log again "
 		    "from offset %" PRId64 ".%s", p->topic->name.at, p->index, p->leader, end, r->offset,
-		    keeps ? " The former log is saved in *.stale-*.cut files; see doc/recovery.md." : "");
-	return err;
+		    aside ? " The former log is saved in *.stale-*.cut files; see doc/recovery.md." : "");
+	else if (aside)
+		log_set_aside(p, r, first, end);
+	else if (r->kind == CORE_TRUNCATE && r->offset < end && !r->quiet)
+		core_log_truncated(p, end);
+	if (r->kind == CORE_SKIP_AHEAD) {
+		RK_RARE("rewind: a follower skips to its leader's log start");
+		core_log_restarted(p, end);
+	}
+	return RK_OK;
 }
 
 /* The log no longer continues what its readers have seen. The followers fetch anew, and find the difference. */
@@ -220,14 +157,9 @@ reset_leader(struct core_partition *p)
 enum rk_err
 core_rewind(struct core_partition *p, struct core_rewind r)
 {
-	static enum rk_err (*const change[])(struct core_partition *, const struct core_rewind *, int64_t *) = {
-		[CORE_TRUNCATE] = truncate_log, [CORE_RESTART] = restart_log, [CORE_SKIP_AHEAD] = skip_ahead,
-		[CORE_REBUILD] = rebuild_log, [CORE_RECOPY] = recopy_log };
-	struct core *c = core_of(p);
 	struct st_log *log;
-	int64_t aside_bytes = 0;
 
-	rk_assert(r.offset >= 0 && r.kind < rk_countof(change));
+	rk_assert(r.offset >= 0 && r.remote_start <= r.offset);
 	rk_assert(!p->leads || p->restoring || core_truncating(p) || core_read_only(p));
 	enum rk_err err = core_broken(p) ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
 	if (err != RK_OK)
@@ -238,9 +170,8 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 		core_notify_before_rewind(p, r.kind == CORE_TRUNCATE ? r.offset : 0);
 	struct core_event e = { .kind = CORE_ON_REWIND, .rewind = &r, .offset = end,
 		.epoch = r.epochs == NULL || end == 0 ? -1 : st_epochs_at(r.epochs, end - 1) };
-	err = change[r.kind](p, &r, core_apply(p, &e).action == CORE_DELETE ? NULL : &aside_bytes);
+	e.err = err = change_log(p, &r, core_apply(p, &e).action == CORE_SET_ASIDE);
 	e.kind = CORE_ON_REWOUND;
-	e.err = err;
 	(void)core_apply(p, &e);
 	if (err == RK_OK && !removes && st_log_end(log) == end)
 		return RK_OK;
@@ -248,12 +179,10 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 	rk_assert(err != RK_OK || r.kind == CORE_TRUNCATE || st_log_local_start(log) == r.offset);
 	clamp_to_log(p);
 	core_notify_rewind(p);
-	if (err == RK_OK)
-		c->set_aside_bytes += (uint64_t)aside_bytes;
 	if (p->leads)
 		reset_leader(p);
 	core_dirty(p);
-	core_dirs_tick(c);
+	core_dirs_tick(core_of(p));
 	core_advance(p);
 	return err == RK_OK && core_broken(p) ? RK_KAFKA_STORAGE_ERROR : err; /* a checkpoint may have failed the directory */
 }

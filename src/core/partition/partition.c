@@ -28,8 +28,7 @@ heard_stable(void *arg, struct st_log *log)
 		core_apply_retention(p);
 	if (p->log == NULL || !st_log_news(p->log))
 		return;
-	p->moved = true; /* readers that were told to wait for the disk */
-	core_touch(p);
+	core_wake_readers(p); /* those that were told to wait for the disk */
 	if (p->set != NULL)
 		core_feeds_moved(p->set, true);
 }

@@ -152,8 +152,7 @@ struct core_event {
 		CORE_ON_FAILURE,        /* health */
 		CORE_ON_MISSING_FILES,  /* missing */
 		CORE_ON_REFILL_TIMER,   /* in_isr, in_elr, reported_lost */
-		CORE_ON_REPLACED,       /* it takes the place of an incomplete replica */
-		CORE_ON_FORMER_LOG,     /* high: a log that it replaces was committed up to there */
+		CORE_ON_REPLACED,       /* it takes the place of an incomplete replica, whose high watermark was high */
 		/* Leader epochs */
 		CORE_ON_EPOCH_NEEDED,   /* epoch, confirmed */
 		CORE_ON_NO_RAISE,       /* the controller cannot raise leader epochs */

@@ -1,11 +1,12 @@
 /* step.c - every decision of a replica to truncate, restart, set aside or wait.
  *
- * The rule: a follower's log becomes a prefix of its leader's, and no replica destroys a record that may be committed.
+ * The rule: a follower's log becomes a prefix of its leader's, and no replica destroys a record that it knows to be
+ * committed, or that an earlier process may have known to be.
  *
  *  1. A follower fetches only from a position that the leader can check. Otherwise it asks for the leader's offsets.
  *  2. It drops the records that the leader's log does not confirm, and appends only what continues its own log.
- *  3. Dropped records are deleted on evidence that they were never committed, were deleted on purpose, or have two
- *     other copies. Without such evidence they are set aside.
+ *  3. Dropped records are deleted if this process has never seen them committed, or on evidence that they were deleted
+ *     on purpose or have two other copies. Otherwise they are set aside.
  *  4. An electable replica may become the leader at any moment, so it waits rather than drop a committed record on
  *     doubtful evidence. A replica that lacks files makes itself ineligible first.
  *  5. A replica whose records are newer than the metadata changes nothing until the metadata has caught up.
@@ -623,9 +624,7 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 		return act(on_refill_timer(s, x, e));
 	case CORE_ON_REPLACED:
 		s->health = CORE_REFILLING;
-		break;
-	case CORE_ON_FORMER_LOG:
-		f->former_high = rk_max(f->former_high, e->high);
+		f->former_high = e->high;
 		break;
 	case CORE_ON_EPOCH_NEEDED:
 		return on_epoch_needed(s, x, e->epoch, e->confirmed);

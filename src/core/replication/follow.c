@@ -210,14 +210,6 @@ core_follow_reset(struct core_partition *p)
 	}
 }
 
-/* The disk has failed it: it is copied no further. */
-static void
-give_up(struct core_follow *f)
-{
-	rk_assert(core_broken(f->partition));
-	detach(f);
-}
-
 void
 core_follow_pause(struct core_follow *f, enum rk_err why)
 {
@@ -225,7 +217,7 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 	int64_t ms = (int64_t)FIRST_PAUSE_MS << rk_min(f->tries, TRIES_MAX);
 
 	if (core_broken(f->partition)) {
-		give_up(f);
+		detach(f);
 		return;
 	}
 	if (f->tries == TRIES_MAX / 2)
@@ -588,7 +580,7 @@ core_follow_stable(struct core_partition *p)
 
 	rk_assert(f != NULL && p->log != NULL);
 	if (core_broken(p) && f->source != NULL) {
-		give_up(f);
+		detach(f);
 		return;
 	}
 	if (!f->keeps)

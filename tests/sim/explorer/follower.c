@@ -167,7 +167,6 @@ ex_refill(struct ex_state *s, uint8_t b, uint8_t variant)
 		return true;
 	ex_trace("    it sets its folder aside\n");
 	k->log = (struct ex_log){ 0 };
-	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_REPLACED });
-	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_FORMER_LOG, .high = high });
+	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_REPLACED, .high = high });
 	return true;
 }
