@@ -303,6 +303,8 @@ on_gap(struct core_copy *c, facts *x, event *e)
 		interrupt_copy(c, x);
 	/* A commit marker goes when its records have, which a later record at any offset can cause. */
 	if (b->gap_end <= c->safe_end && b->unended >= c->resumed_at) {
+		if (c->safe_end < INT64_MAX)
+			RK_RARE("follower: an interrupted copy continues across a gap");
 		bool warns = !c->warned && x->compact && x->now_ms - c->began_ms > x->delete_retention_ms;
 		c->warned |= warns;
 		return act(warns ? CORE_APPEND_SLOWLY : CORE_PROCEED);
