@@ -19,8 +19,8 @@
 #include "storage/dir/deletion.h"
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
+#include "storage/manifest/check.h"
 #include "src/core/dirs/incomplete.h"
-#include "storage/dir/seglist.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
 
@@ -129,12 +129,10 @@ drop_partition(struct core_partition *p, bool topic_deleted)
 	core_cleaner_forget(p);
 	core_move_drop(p);
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
-	core_inventory_forget(p);
-	if (!topic_deleted || !queue_deletion(p)) {
-		if (p->found || p->log != NULL)
-			core_inventory_remove(p, p->dir);
+	for (uint32_t d = 0; d < c->dirs; d++)
+		st_inventory_remove(c->dir[d], core_replica_id(p));
+	if (!topic_deleted || !queue_deletion(p))
 		forget_log(p);
-	}
 	core_cached_soon(c);
 	core_partition_free(p);
 }
@@ -447,8 +445,6 @@ core_load(struct core *c, struct meta_image *image)
 	core_missing_look(c);
 	core_inventory_check(c, view);
 	core_missing_look(c); /* again, for the partitions whose folder that has set aside */
-	for (uint32_t d = 0; d < c->dirs; d++)
-		st_seglist_enable(c->dir[d]);
 	core_incomplete_look(c);
 	recover(c);
 	core_cached_load(c);

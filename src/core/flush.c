@@ -44,8 +44,6 @@ core_flush(struct core *c)
 			core_wake_fetches(p, RK_OK);
 		}
 	}
-	for (uint32_t d = 0; d < c->dirs; d++)
-		st_dir_keep_starts(c->dir[d]);
 	core_feed_sessions_flush(c);
 	core_follow_flush(c);
 	core_isr_flush(c);

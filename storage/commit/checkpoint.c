@@ -130,8 +130,7 @@ st_checkpoint_should_save(const struct st_dir *d)
 
 	if (!r->due && (!r->changed || unsaved < st_cycle_bytes / 2 || unsaved / st_cycle_bytes < cost / ST_CYCLE_BYTES))
 		return false;
-	/* The reserve of a full disk is for deletions, and after one of those st_dir_tick saves first. */
-	return !d->failed && !d->tight && !(d->save_due && d->stale)
-	    && (r->saving == NULL || r->cursor.state == ST_RESUME_WRITTEN)
-	    && d->later[ST_RECOVERY_POINT] == NULL && rk_now(d->env) >= r->retry_ms;
+	/* The reserve of a full disk is for deletions. */
+	return !d->failed && !d->tight && (r->saving == NULL || r->cursor.state == ST_RESUME_WRITTEN)
+	    && rk_list_empty(&d->saving.in) && rk_now(d->env) >= r->retry_ms;
 }

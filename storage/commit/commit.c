@@ -3,7 +3,6 @@
 #include "storage/commit/mode.h"
 #include "storage/commit/progress.h"
 #include "base/limits/limit.h"
-#include "storage/dir/seglist_in.h"
 
 static bool
 is_behind(const struct st_dir *d)
@@ -168,12 +167,6 @@ st_dir_note_stall(struct st_dir *d, int64_t until_ms)
 	d->commit.stalled_until_ms = until_ms;
 }
 
-bool
-st_dir_is_stalled(const struct st_dir *d)
-{
-	return d->commit.stalled_at == d->commit.completed && rk_now(d->env) < d->commit.stalled_until_ms;
-}
-
 static void
 note_end(struct st_commit_dir *c, int64_t *began_ms, int64_t now_ms)
 {
@@ -223,19 +216,21 @@ st_dir_flush(struct st_dir *d)
 	if (d->redo != NULL && (rk_now(d->env) >= d->redo->needed_until_ms || st_journal_accepts(d, 0)))
 		st_redo_forget(d);
 	do {
+		int64_t manifest_ms = st_manifest_flush(d, &called);
 		while (!rk_list_empty(logs))
 			called |= review(rk_of(logs->next, struct st_commit_log, review)->log);
 		int64_t commit_ms = serve(d), checkpoint_ms = st_checkpoint_step(d);
-		due_ms = rk_min(commit_ms, checkpoint_ms);
+		due_ms = rk_min(manifest_ms, rk_min(commit_ms, checkpoint_ms));
 	} while (!rk_list_empty(logs));
 	int64_t tidy_ms = st_journal_tidy(d);
 	due_ms = rk_min(due_ms, tidy_ms);
 	if (st_dir_is_stalled(d))
 		return called ? rk_now(d->env) : rk_min(due_ms, d->commit.stalled_until_ms);
-	if (st_checkpoint_should_save(d) && st_dir_save_points_later(d) != RK_OK)
+	if (st_checkpoint_should_save(d) && st_dir_save_later(d) != RK_OK)
 		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
-	int64_t slice_ms = st_resume_write_more(d), seglist_ms = st_seglist_flush(d), sweep_ms = st_sweep_step(d);
-	return called ? rk_now(d->env) : rk_min(rk_min(due_ms, sweep_ms), rk_min(slice_ms, seglist_ms));
+	int64_t slice_ms = st_resume_write_more(d), export_ms = st_export_flush(d), sweep_ms = st_sweep_step(d);
+	due_ms = rk_min(due_ms, st_manifest_flush(d, &called));
+	return called ? rk_now(d->env) : rk_min(rk_min(due_ms, sweep_ms), rk_min(slice_ms, export_ms));
 }
 
 bool

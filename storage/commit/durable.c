@@ -1,6 +1,5 @@
 /* durable.c - see durable.h. */
 #include "storage/log/log_in.h"
-#include "storage/dir/seglist_in.h"
 
 static bool
 has_failed(const struct st_log *l)
@@ -22,8 +21,6 @@ st_durable_synced(struct st_log *l, int64_t offset)
 	rk_assert(offset <= l->end);
 	if (has_failed(l))
 		return;
-	if (offset > l->synced && l->synced <= st_log_active(l)->base)
-		st_seglist_soon(l->dir); /* a new segment */
 	l->synced = rk_max(l->synced, offset);
 	l->stable = rk_max(l->stable, offset);
 }

@@ -210,24 +210,6 @@ st_journal_untag(struct st_log *l)
 
 /* --- the file */
 
-static struct st_entry *
-next_entry(const struct st_dir *d, struct st_entry *e)
-{
-	struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, e == NULL ? NULL : &e->node) : NULL;
-
-	return n == NULL ? NULL : rk_of(n, struct st_entry, node);
-}
-
-/* Such a folder may need what the file has. */
-static bool
-has_unrecovered_log(const struct st_dir *d)
-{
-	for (struct st_entry *e = NULL; (e = next_entry(d, e)) != NULL;)
-		if ((e->left && e->found) || e->leftover == ST_LEFTOVER_UNRECOVERED)
-			return true;
-	return false;
-}
-
 bool
 st_journal_is_inherited(const struct st_dir *d)
 {
@@ -255,7 +237,7 @@ st_journal_open(struct st_dir *d)
 	if (j == NULL || j->ring.state != ST_RING_CLOSED || d->failed || rk_now(d->env) < j->retry_ms)
 		return;
 	j->retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
-	if (!has_unrecovered_log(d))
+	if (!st_dir_has_unrecovered(d))
 		st_ring_open(&j->ring, on_written, j);
 }
 
@@ -264,7 +246,7 @@ static void
 continue_or_release(struct st_dir *d)
 {
 	st_journal_open(d);
-	for (struct st_entry *e = NULL; d->journal->ring.state != ST_RING_OPEN && (e = next_entry(d, e)) != NULL;)
+	for (struct st_entry *e = NULL; d->journal->ring.state != ST_RING_OPEN && (e = st_entry_after(d, e)) != NULL;)
 		if (e->log != NULL && e->log->copies != NULL && !st_log_broken(e->log))
 			st_checkpoint_count(e->log, 0);
 }
@@ -285,7 +267,7 @@ st_journal_tidy(struct st_dir *d)
 	d->journal_tidy_ms = rk_now(d->env) + UNUSED_MS;
 	if (j != NULL && j->tags > 0) {
 		continue_or_release(d);
-	} else if (!has_unrecovered_log(d) && st_journal_remove(d)) {
+	} else if (!st_dir_has_unrecovered(d) && st_journal_remove(d)) {
 		if (j != NULL)
 			st_ring_free(&j->ring);
 		d->journal_tidy_ms = INT64_MAX;

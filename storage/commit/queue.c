@@ -35,6 +35,7 @@ st_commit_appended(struct st_log *l, const uint8_t *batches, uint32_t len, int64
 		c->copyable = true;
 	}
 	c->bytes += len;
+	c->must_sync |= st_log_active(l)->bytes == len; /* the round has the manifest list the segment */
 	c->copyable &= c->bytes <= ST_COPY_MAX && st_commit_uses_queues(l);
 	if (c->copyable)
 		c->crc = rk_crc32c(c->crc, batches, len);

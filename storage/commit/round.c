@@ -272,6 +272,28 @@ finish_round(struct st_sync *r)
 		l->on_stable(l->on_stable_arg, l);
 }
 
+/* The directory has failed after an error, unless it is full or out of descriptors. The edit is then written later. */
+static void
+listed(struct st_waiter *w, enum rk_err err)
+{
+	struct st_sync *r = rk_of(w, struct st_sync, listing);
+
+	(void)err;
+	r->left = 0;
+	finish_round(r);
+}
+
+/* No record is reported as durable before the manifest expects its segment. */
+static bool
+awaits_manifest(struct st_sync *r)
+{
+	if (r->log == NULL || !st_account_synced(r->log, rk_min(r->target, r->log->end)))
+		return false;
+	r->listing.done = listed;
+	st_manifest_await(r->dir, &r->listing);
+	return true;
+}
+
 static void
 synced(void *arg, enum rk_err err)
 {
@@ -282,7 +304,7 @@ synced(void *arg, enum rk_err err)
 		r->dir->commit.completed++;
 	if (r->err == RK_OK)
 		r->err = err;
-	if (r->left == 1 && r->err == RK_OK && r->kind != ST_ROUND_TAG && st_verify_begin(r, synced))
+	if (r->left == 1 && r->err == RK_OK && r->kind != ST_ROUND_TAG && (st_verify_begin(r, synced) || awaits_manifest(r)))
 		return;
 	if (--r->left == 0)
 		finish_round(r);
@@ -357,6 +379,7 @@ st_log_start_round(struct st_log *l, enum st_round kind)
 	rk_assert(x.count > 0);
 	struct st_sync *r = rk_mem_get(sizeof *r + x.count * sizeof r->file[0]);
 	*r = plan;
+	rk_list_init(&r->listing.in);
 	r->left = r->count = x.count;
 	memcpy(r->file, x.at, x.count * sizeof r->file[0]);
 	rk_mem_put(x.at);
@@ -476,7 +499,11 @@ st_log_sync_wait(struct st_log *l)
 		rk_file_drop(x.at[i]);
 	}
 	rk_mem_put(x.at);
-	return finish_wait(l, epochs, err);
+	if ((err = finish_wait(l, epochs, err)) == RK_OK
+	    && (st_account_synced(l, l->end) || (l->sync != NULL && !rk_list_empty(&l->sync->listing.in)))
+	    && st_manifest_commit(l->dir) == RK_KAFKA_STORAGE_ERROR)
+		err = RK_KAFKA_STORAGE_ERROR;
+	return err;
 }
 
 void

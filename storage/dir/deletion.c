@@ -2,7 +2,6 @@
 #include "storage/dir/deletion.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
-#include "storage/dir/inventory.h"
 #include "storage/log/log_in.h"
 
 struct st_deletion {
@@ -22,7 +21,7 @@ st_folder_rename_deleted(struct st_dir *d, const struct st_entry *e, int64_t del
 
 	snprintf(index, sizeof index, "-%" PRId32, e->partition);
 	if (!st_folder_retired_path(d, (struct rk_str){ e->topic, e->topic_len }, index, "delete", to)
-	    || snprintf(from, sizeof from, "%s/%s%s%s", d->path, e->topic, index, e->tail == NULL ? "" : e->tail) >= PATH_MAX)
+	    || !st_entry_file(d, e, "", from))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, from, to);
 	if (err == RK_OK)
@@ -49,7 +48,7 @@ st_deletion_queue(struct st_dir *d, struct rk_str topic, int32_t partition, stru
 		.bytes = l == NULL ? -1 : st_log_bytes_known(l), .opened = l != NULL };
 	if (l != NULL)
 		st_log_free_deleted(l);
-	st_dir_drop_lines(d, e);
+	st_dir_drop_account(d, e);
 	e->found = false;
 	e->left = true; /* no clean shutdown marker may vouch for it */
 	e->deletion = x;
@@ -86,7 +85,6 @@ st_deletion_finish(struct st_dir *d, struct st_entry *e)
 	if (d->failed)
 		return;
 	RK_RARE("deletion: a queued folder is renamed");
-	st_inventory_remove(d, x.topic_id, e->partition);
 	bool ours = may_delete(d, &x);
 	enum rk_err err = ours ? st_folder_rename_deleted(d, e, x.delay_ms, x.bytes)
 	    : st_leftover_add(d, e, ST_LEFTOVER_STRAY);

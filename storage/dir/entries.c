@@ -1,10 +1,8 @@
 /* entries.c - a directory's table of partitions.
  *
- * An entry lives from the listing at open to the folder's removal. It remembers what the checkpoints on disk say, so
- * that an unchanged one is not written again, and a truncation knows whether to lower the recovery point first. */
+ * An entry lives from the listing at open to the folder's removal, and holds the log's account in the manifest. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 
 static uint64_t
 hash(struct rk_str topic, int32_t partition)
@@ -28,7 +26,9 @@ st_dir_entry(struct st_dir *d, struct rk_str topic, int32_t partition, bool make
 	if (!make)
 		return NULL;
 	struct st_entry *e = rk_mem_get(sizeof *e + (size_t)topic.len + 1);
-	e->recovery = e->start = e->high = e->cleaned = -1;
+	e->recovery = e->start = e->high = e->cleaned = e->gaps_end = -1;
+	e->listed.changed_base = INT64_MAX;
+	rk_list_init(&e->changed);
 	e->partition = partition;
 	e->topic_len = (uint8_t)topic.len;
 	memcpy(e->topic, topic.at, (size_t)topic.len);
@@ -37,65 +37,42 @@ st_dir_entry(struct st_dir *d, struct rk_str topic, int32_t partition, bool make
 }
 
 void
-st_dir_drop_lines(struct st_dir *d, struct st_entry *e)
+st_dir_lower(struct st_dir *d, struct st_entry *e, int64_t offset)
 {
-	rk_assert(e->log == NULL);
-	d->stale |= e->recovery >= 0 || e->start > 0;
-	d->save_due |= e->recovery > 0;
-	d->cleaned_stale |= e->cleaned >= 0;
-	d->highs_stale |= e->high > 0;
-	st_seglist_forget(d, e);
-	st_resume_cut(d, e, 0);
-	if (e->recovery > 0)
+	st_resume_cut(d, e, rk_max(offset, 0));
+	if (e->recovery > rk_max(offset, 0))
 		st_resume_invalidate(d);
-	e->recovery = e->start = e->high = e->cleaned = -1;
+	st_account_set(d, e, ST_RECOVERY_POINT, rk_min(e->recovery, offset));
+	st_account_set(d, e, ST_HIGH_WATERMARK, rk_min(e->high, offset));
 }
 
 void
-st_dir_drop_missing(struct st_dir *d)
+st_dir_drop_account(struct st_dir *d, struct st_entry *e)
 {
-	for (struct rk_node *x = st_dir_checked(d)->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; x != NULL;
-	     x = rk_map_walk(&d->parts, x)) {
-		struct st_entry *e = rk_of(x, struct st_entry, node);
-		if (!e->found && !e->kept && e->recovery >= 0) {
-			e->recovery = -1;
-			d->stale = d->save_due = true;
-		}
-	}
-}
-
-void
-st_dir_keep_missing(struct st_dir *d, struct rk_str topic, int32_t partition)
-{
-	struct st_entry *e = st_dir_entry(d, topic, partition, false);
-
-	if (e == NULL || e->found || e->recovery <= 0)
-		return;
-	e->kept = true;
-	e->left = !d->was_clean; /* a clean shutdown marker would make it the log's end */
-}
-
-int64_t
-st_dir_take_missing(struct st_dir *d, struct rk_str topic, int32_t partition)
-{
-	struct st_entry *e = st_dir_entry(d, topic, partition, false);
-
-	if (e == NULL || !e->kept)
-		return -1;
-	int64_t recovery_point = e->recovery;
-	rk_assert(!e->found && recovery_point > 0);
-	st_dir_forget(d, e);
-	return recovery_point;
+	st_dir_lower(d, e, -1);
+	st_account_clear(d, e);
 }
 
 void
 st_dir_forget(struct st_dir *d, struct st_entry *e)
 {
-	rk_assert(e->deletion == NULL);
-	st_dir_drop_lines(d, e);
+	rk_assert(e->deletion == NULL && e->log == NULL);
+	st_dir_drop_account(d, e);
+	d->manifest->names_durable &= !e->found; /* or the folder could return without its account */
 	rk_map_del(&st_dir_checked(d)->parts, &e->node);
 	rk_mem_put(e->tail);
-	rk_mem_put(e);
+	e->forgotten = true;
+	if (rk_list_empty(&e->changed))
+		rk_mem_put(e);
+}
+
+bool
+st_dir_has_unrecovered(const struct st_dir *d)
+{
+	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)
+		if ((e->left && e->found) || e->leftover == ST_LEFTOVER_UNRECOVERED)
+			return true;
+	return false;
 }
 
 static struct st_found
@@ -137,9 +114,8 @@ st_dir_sorted(struct st_dir *d, uint32_t *count)
 	struct st_entry **all = rk_mem_get((d->parts.count + 1) * sizeof(*all));
 
 	*count = 0;
-	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL;
-	     n != NULL; n = rk_map_walk(&d->parts, n))
-		all[(*count)++] = rk_of(n, struct st_entry, node);
+	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)
+		all[(*count)++] = e;
 	rk_assert(*count == d->parts.count);
 	if (*count > 1)
 		qsort(all, *count, sizeof(*all), by_name);

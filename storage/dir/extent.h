@@ -1,4 +1,4 @@
-/* extent.h - the offsets that an incomplete log (seglist.h) had before its files went missing. */
+/* extent.h - the offsets that an incomplete log (check.h) had before its files went missing. */
 #ifndef ST_EXTENT_H
 #define ST_EXTENT_H
 #include "storage/dir/dir.h"

@@ -1,11 +1,18 @@
 /* failure.c - takes a log, and with it its directory, offline after a disk error. */
 #include "storage/log/log_in.h"
+#include "storage/commit/progress.h"
 #include "storage/dir/pledge.h"
 
 bool
 st_dir_failed(const struct st_dir *d)
 {
 	return st_dir_checked(d)->failed;
+}
+
+bool
+st_dir_is_stalled(const struct st_dir *d)
+{
+	return d->commit.stalled_at == d->commit.completed && rk_now(d->env) < d->commit.stalled_until_ms;
 }
 
 void

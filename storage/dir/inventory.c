@@ -1,139 +1,167 @@
 /* inventory.c - see inventory.h. */
 #include "storage/dir/inventory.h"
-#include "base/mem.h"
 #include "storage/log/log_in.h"
-#include "storage/dir/seglist_in.h"
 
-#define PREFIX ".rookery-log."
+struct st_entry *
+st_inventory_by_id(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, bool make)
+{
+	char name[1 + RK_UUID_TEXT] = "#";
 
-struct item {
-	struct rk_uuid topic_id;
-	int32_t partition;
-};
+	rk_uuid_text(topic_id, name + 1);
+	return st_dir_entry(d, rk_str_of(name), partition, make);
+}
 
-struct items {
-	struct item *at;
-	uint32_t count, cap;
-};
+static struct st_entry *
+by_name(struct st_dir *d, struct st_replica r)
+{
+	return st_dir_entry(d, r.topic, r.partition, false);
+}
+
+static struct st_entry *
+by_id(struct st_dir *d, struct st_replica r)
+{
+	return st_inventory_by_id(d, r.topic_id, r.partition, false);
+}
 
 static bool
-path_of(const struct st_dir *d, struct rk_uuid topic_id, int32_t partition, char to[PATH_MAX])
+is_of(const struct st_entry *e, struct st_replica r)
 {
-	char id[RK_UUID_TEXT];
-	int n = snprintf(to, PATH_MAX, "%s/" PREFIX "%s.%" PRId32, d->path, rk_uuid_text(topic_id, id), partition);
-
-	rk_assert(d->magic == ST_DIR_MAGIC && partition >= 0);
-	return !d->failed && n > 0 && n < PATH_MAX;
+	return e != NULL && rk_uuid_eq(e->topic_id, r.topic_id);
 }
 
-static enum rk_err
-open_entry(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, enum rk_open how)
+/* The account of that name is the replica's, or does not say whose it is. */
+static bool
+may_be_of(const struct st_entry *e, struct st_replica r)
 {
-	char path[PATH_MAX];
-
-	return path_of(d, topic_id, partition, path) ? st_dir_try_open(d, path, how) : RK_KAFKA_STORAGE_ERROR;
+	return is_of(e, r) || (e != NULL && rk_uuid_zero(e->topic_id));
 }
 
-enum rk_err
-st_inventory_add(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+static bool
+lacks_folder(const struct st_entry *e)
 {
-	return open_entry(d, topic_id, partition, RK_OPEN_CREATE);
+	return e != NULL && !e->found && e->log == NULL && e->deletion == NULL && e->leftover == ST_NO_LEFTOVER;
 }
 
-/* An entry that cannot be removed is removed by the next start, or makes that start report a loss that did not
- * happen. */
 void
-st_inventory_remove(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+st_log_claim(struct st_log *l)
 {
+	struct rk_uuid id;
+
+	l->claimed = st_log_topic_id(l, &id) == RK_OK && !rk_uuid_zero(id);
+}
+
+bool
+st_inventory_has(struct st_dir *d, struct st_replica r)
+{
+	return is_of(by_name(d, r), r) || is_of(by_id(d, r), r);
+}
+
+bool
+st_inventory_expects(struct st_dir *d, struct st_replica r)
+{
+	const struct st_entry *e = by_name(d, r);
+
+	return st_inventory_has(d, r) || (may_be_of(e, r) && (e->recovery > 0 || e->high > 0));
+}
+
+void
+st_inventory_add(struct st_dir *d, struct st_replica r)
+{
+	struct st_entry *e = by_name(d, r);
+
+	if (is_of(e, r))
+		return;
+	if (!may_be_of(e, r)) { /* someone has replaced the folder of an earlier topic */
+		st_dir_drop_account(d, e);
+		e->left = true;
+	}
+	e->topic_id = r.topic_id;
+	st_manifest_note(d, e);
+	if (e->log != NULL)
+		st_account_record(e->log);
+}
+
+/* After a crash in the recovery, the account has arrived already, and may have changed since. */
+void
+st_inventory_move(struct st_dir *from, struct st_dir *to, struct st_replica r)
+{
+	struct st_entry *e = by_name(to, r), *was = by_name(from, r);
 	char path[PATH_MAX];
 
-	if (path_of(d, topic_id, partition, path))
-		(void)!rk_path_remove(d->env, path);
-}
-
-bool
-st_inventory_has(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
-{
-	return open_entry(d, topic_id, partition, RK_OPEN_READ) == RK_OK;
-}
-
-bool
-st_inventory_moved(struct st_dir *from, struct st_dir *to, struct rk_str topic, struct rk_uuid topic_id,
-    int32_t partition)
-{
-	struct st_entry *e = st_dir_entry(to, topic, partition, false);
-
-	if (e == NULL || open_entry(to, topic_id, partition, RK_OPEN_READ) != RK_NOT_FOUND)
-		return false;
 	e->origin = from;
-	return true;
-}
-
-static void
-listed(void *arg, const char *name, bool is_dir)
-{
-	struct items *all = arg;
-	struct rk_uuid topic_id;
-	int64_t partition = -1;
-
-	if (is_dir || strncmp(name, PREFIX, sizeof PREFIX - 1) != 0
-	    || strncmp(name, ST_SEAL_PREFIX, sizeof ST_SEAL_PREFIX - 1) == 0)
+	e->left |= !from->was_clean;
+	if (!lacks_folder(was) || !may_be_of(was, r) || e->recovery > 0 || e->listed.count > 0)
 		return;
-	const char *id = name + sizeof PREFIX - 1, *dot = strchr(id, '.');
-	if (dot == NULL || !rk_uuid_parse((struct rk_str){id, (int32_t)(dot - id)}, &topic_id)
-	    || !rk_str_int(rk_str_of(dot + 1), &partition) || partition < 0 || partition > INT32_MAX)
+	for (enum st_point kind = ST_RECOVERY_POINT; kind < ST_POINTS; kind++)
+		st_account_set(to, e, kind, was->point[kind]);
+	e->gaps_end = rk_max(e->gaps_end, was->gaps_end);
+	e->truncating |= was->truncating;
+	e->preallocated |= was->preallocated;
+	for (uint32_t i = 0; i < was->listed.count; i++)
+		*st_account_list(to, e, was->listed.at[i].base) = was->listed.at[i];
+	st_manifest_note(to, e);
+	st_check_log(to, e);
+	if (!e->listed.incomplete)
 		return;
-	struct item *item = rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof *item);
-	*item = (struct item){topic_id, (int32_t)partition};
-	all->count++;
-}
-
-enum rk_err
-st_inventory_each(struct st_dir *d, st_inventory_fn *fn, void *arg)
-{
-	struct items all = {0};
-
-	rk_assert(d->magic == ST_DIR_MAGIC && fn != NULL);
-	enum rk_err err = rk_dir_list(d->env, d->path, listed, &all);
-	for (uint32_t i = 0; err == RK_OK && i < all.count; i++)
-		fn(arg, all.at[i].topic_id, all.at[i].partition);
-	rk_mem_put(all.at);
-	return err;
-}
-
-static bool
-elsewhere_path(const struct st_dir *d, struct rk_uuid topic_id, int32_t partition, char to[PATH_MAX])
-{
-	char entry[PATH_MAX];
-
-	return path_of(d, topic_id, partition, entry) && snprintf(to, PATH_MAX, "%s.elsewhere", entry) < PATH_MAX;
-}
-
-static enum rk_err
-open_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, enum rk_open how)
-{
-	char path[PATH_MAX];
-
-	return elsewhere_path(d, topic_id, partition, path) ? st_dir_try_open(d, path, how) : RK_NOT_FOUND;
-}
-
-bool
-st_inventory_add_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
-{
-	return open_elsewhere(d, topic_id, partition, RK_OPEN_CREATE) == RK_OK;
-}
-
-bool
-st_inventory_is_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
-{
-	return open_elsewhere(d, topic_id, partition, RK_OPEN_READ) != RK_NOT_FOUND;
+	if (st_check_describe(e).records) /* it may be another history of the partition, whose records nobody has deleted */
+		st_account_set(to, e, ST_LOG_START, -1);
+	if (!from->was_clean && st_entry_file(to, e, "", path)) /* its recovery has to wait, but that journal does not */
+		(void)!st_redo_save_folder(from, path);
 }
 
 void
-st_inventory_remove_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+st_inventory_keep(struct st_dir *d, struct st_replica r)
 {
-	char path[PATH_MAX];
+	struct st_entry *both[] = {by_name(d, r), by_id(d, r)};
 
-	if (elsewhere_path(d, topic_id, partition, path))
-		(void)!rk_path_remove(d->env, path);
+	for (uint32_t i = 0; i < rk_countof(both); i++)
+		if (lacks_folder(both[i])) {
+			both[i]->kept = true;
+			/* A clean shutdown would make its recovery point the log's end. */
+			both[i]->left = !d->was_clean && both[i]->recovery > 0;
+		}
+}
+
+void
+st_inventory_prune(struct st_dir *d)
+{
+	for (struct st_entry *e = st_entry_after(d, NULL), *next; e != NULL; e = next) {
+		next = st_entry_after(d, e);
+		if (!lacks_folder(e) || e->kept)
+			continue;
+		if (!e->elsewhere) {
+			st_dir_forget(d, e);
+		} else if (!rk_uuid_zero(e->topic_id)) {
+			e->topic_id = (struct rk_uuid){{0}};
+			st_manifest_note(d, e);
+		}
+	}
+}
+
+enum rk_err
+st_inventory_add_elsewhere(struct st_dir *d, struct st_replica r)
+{
+	struct st_entry *e = st_inventory_by_id(d, r.topic_id, r.partition, true);
+
+	e->elsewhere = true;
+	st_manifest_note(d, e);
+	return st_manifest_commit(d);
+}
+
+bool
+st_inventory_is_elsewhere(struct st_dir *d, struct st_replica r)
+{
+	const struct st_entry *e = by_id(d, r);
+
+	return e != NULL && e->elsewhere;
+}
+
+void
+st_inventory_remove(struct st_dir *d, struct st_replica r)
+{
+	struct st_entry *both[] = {by_name(d, r), by_id(d, r)};
+
+	for (uint32_t i = 0; i < rk_countof(both); i++)
+		if (lacks_folder(both[i]))
+			st_dir_forget(d, both[i]);
 }

@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "storage/dir/deletion.h"
 #include "storage/integrity/aside.h"
-#include "storage/dir/seglist_in.h"
 
 #define ID_FILE "partition.metadata"
 
@@ -75,9 +74,9 @@ static enum rk_err
 remove_in_place(struct st_dir *d, const char *folder)
 {
 	struct files all = {0};
-	enum rk_err err = st_seglist_settle(d);
+	enum rk_err err = st_manifest_settle(d);
 
-	if (err == RK_OK)
+	if (err == RK_OK || err == RK_NO_SPACE) /* the removal may make room for that */
 		err = rk_dir_list(d->env, folder, collect, &all);
 	if (all.count > 1)
 		qsort(all.name, all.count, sizeof *all.name, removal_order);
@@ -104,8 +103,7 @@ st_leftover_clear(struct st_dir *d, struct st_entry *e)
 
 	rk_assert(e->leftover != ST_NO_LEFTOVER && e->log == NULL && !e->found);
 	rk_assert(d->leftovers > 0);
-	if (snprintf(path, sizeof path, "%s/%s-%" PRId32 "%s", d->path, e->topic, e->partition,
-	    e->tail == NULL ? "" : e->tail) < PATH_MAX)
+	if (st_entry_file(d, e, "", path))
 		err = e->leftover == ST_LEFTOVER_UNRECOVERED ? st_redo_save_folder(d, path) : RK_OK;
 	if (err == RK_OK)
 		err = e->leftover == ST_LEFTOVER_DELETE ? remove_in_place(d, path) : rename_stray(d, path);
@@ -122,7 +120,7 @@ enum rk_err
 st_leftover_add(struct st_dir *d, struct st_entry *e, enum st_leftover kind)
 {
 	rk_assert(kind != ST_NO_LEFTOVER && e->leftover == ST_NO_LEFTOVER && e->log == NULL);
-	st_dir_drop_lines(d, e);
+	st_dir_drop_account(d, e);
 	e->found = false;
 	e->left = true; /* no clean-shutdown marker may vouch for it */
 	e->leftover = kind;

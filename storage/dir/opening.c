@@ -1,13 +1,11 @@
 /* opening.c - opens the logs that a directory has found. See opening.h.
  *
  * Recovery has four steps, and each is done for all logs before the next: the check of the files (recover.c), the sync
- * and the comparison with the device, the removal of the journal's tags, and the checkpoints. Only the last step writes
- * the state of other logs to the disk, so every log is complete or freed by then. */
+ * and the comparison with the device, the removal of the journal's tags, and the accounts in the manifest. */
 #include "storage/dir/opening.h"
 #include "storage/log/log_in.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 #include "storage/integrity/rebuild.h"
 
 /* --- prefetching */
@@ -90,7 +88,7 @@ begin(const struct st_opening *o, struct st_recovery *r)
 {
 	struct st_entry *e = st_dir_entry(o->dir, o->topic, o->partition, false);
 	/* A clean stop speaks only for the logs that it recorded, not for a folder that was put there afterwards. */
-	bool clean = o->clean && e->origin == NULL && e->recovery >= 0 && !st_entry_gives_up(e);
+	bool clean = o->clean && e->origin == NULL && e->recovery >= 0 && !e->listed.giving_up;
 	struct st_log *l = r->log = st_log_new(o->dir, e, o->rules, !clean);
 
 	if (!clean) {
@@ -114,6 +112,8 @@ remove_tags(struct st_recovery *all, uint32_t count)
 
 	for (uint32_t i = 0; i < count; i++) {
 		struct st_recovery *r = &all[i];
+		if (r->err == RK_OK && r->tags.count > 0 && r->log->dir->losses > 0) /* the tags may be the evidence */
+			r->err = st_manifest_settle(r->log->dir);
 		if (r->err != RK_OK || r->tags.count == 0 || (r->err = st_tags_unlink(r->log, &r->tags)) != RK_OK)
 			continue;
 		if (rk_file_open(st_log_env(r->log), st_log_path(r->log, path), RK_OPEN_READ, &folder[folders]) == RK_OK)
@@ -150,25 +150,21 @@ finish(struct st_log *l)
 	enum rk_err err = RK_OK;
 
 	rk_assert(l->start <= l->end && (l->stable == l->end || (l->stable < l->end && l->rules->cached)));
-	if (l->hot != NULL) {
+	if (l->hot != NULL)
 		st_log_cut_ends(l);
-		/* Last: while it stands above the end, a start after another crash does all of this again. */
-		err = st_dir_lower(l->dir, e, l->end);
-	}
-	/* Records behind the start were lost with the power (write.caching): those that take their offsets are not deleted. */
-	if (err == RK_OK && e->start > l->start)
-		err = st_dir_lower_start(l->dir, e);
-	if (err == RK_OK && l->hot != NULL && l->hot->rebuilt)
+	/* Last: while the recovery point stands above the end, a start after another crash does all of this again. */
+	st_log_lower_points(l);
+	if (l->hot != NULL && l->hot->rebuilt)
 		err = st_rebuild_finish(l);
-	if (err == RK_OK && st_entry_gives_up(e))
+	if (err == RK_OK && e->listed.giving_up)
 		err = st_accepted_finish(l);
 	if (err != RK_OK)
 		return err;
 	e->left = false;
 	e->origin = NULL;
-	if (l->hot == NULL && st_seglist_begins_after(l, l->first_base)) /* listing it may raise the local log start */
+	if (l->hot == NULL && st_log_listed_after(l, l->first_base)) /* listing it may raise the local log start */
 		(void)!st_log_warm(l);
-	st_outdated_lower(l);
+	st_account_record(l);
 	st_log_check(l);
 	return RK_OK;
 }
@@ -227,6 +223,19 @@ retry_or_postpone(struct st_opening *o, struct st_entry *e)
 	e->retry_ms = o->err == RK_NO_SPACE ? rk_now(d->env) + ST_FULL_RETRY_MS : 0;
 }
 
+/* What cannot be committed now is retried, and comes before the next append. */
+static void
+after_recovery(struct st_dir *d)
+{
+	struct kp_dir_manifest_state *s = &d->manifest->state;
+
+	if (s->recovering && !st_dir_has_unrecovered(d)) {
+		s->recovering = s->torn = false;
+		st_manifest_note(d, NULL);
+	}
+	(void)!st_manifest_commit(d);
+}
+
 void
 st_logs_open(struct st_opening *all, uint32_t count)
 {
@@ -236,7 +245,7 @@ st_logs_open(struct st_opening *all, uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		struct st_entry *e = st_dir_entry(all[i].dir, all[i].topic, all[i].partition, false);
 		all[i].err = e == NULL || !e->found ? RK_NOT_FOUND : is_postponed(all[i].dir, e) ? RK_NO_SPACE : RK_OK;
-		if (all[i].err == RK_OK && !st_seglist_may_open(e))
+		if (all[i].err == RK_OK && !st_check_may_open(e))
 			all[i].err = RK_KAFKA_STORAGE_ERROR;
 		tried[i] = all[i].err == RK_OK ? e : NULL;
 	}
@@ -251,6 +260,9 @@ st_logs_open(struct st_opening *all, uint32_t count)
 		}
 		retry_or_postpone(&all[i], tried[i]);
 	}
+	for (uint32_t i = 0; i < count; i++)
+		if (all[i].log != NULL && all[i].log->hot != NULL)
+			after_recovery(all[i].dir);
 	rk_mem_put(tried);
 }
 

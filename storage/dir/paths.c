@@ -1,5 +1,5 @@
 /* paths.c - the paths of the files in a log directory, and lookups of them. */
-#include "storage/dir/seglist_in.h"
+#include "storage/log/log_in.h"
 #include "storage/text.h"
 #include "storage/dir/deletion.h"
 
@@ -28,13 +28,16 @@ st_dir_point_path(const struct st_dir *d, enum st_point kind, char to[PATH_MAX])
 }
 
 bool
+st_manifest_path(const struct st_dir *d, uint32_t copy, char to[PATH_MAX])
+{
+	return st_dir_file(d, copy == 0 ? "rookery-manifest.0" : "rookery-manifest.1", to);
+}
+
+bool
 st_log_file(const struct st_log *l, const char *name, char to[PATH_MAX])
 {
-	int n = snprintf(to, PATH_MAX, "%s/%s-%" PRId32 "%s%s%s", l->dir->path, l->entry->topic,
-	    l->entry->partition, l->entry->tail == NULL ? "" : l->entry->tail, name[0] == '\0' ? "" : "/", name);
-
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	return n > 0 && n < PATH_MAX;
+	return st_entry_file(l->dir, l->entry, name, to);
 }
 
 const char *
@@ -48,11 +51,7 @@ st_log_path(const struct st_log *l, char to[PATH_MAX])
 bool
 st_segment_path(const struct st_log *l, int64_t base, const char *suffix, char to[PATH_MAX])
 {
-	char name[100];
-
-	rk_assert(base >= 0 && strlen(suffix) < 80);
-	snprintf(name, sizeof name, "%020" PRId64 "%s", base, suffix);
-	return st_log_file(l, name, to);
+	return st_entry_segment_path(l->dir, l->entry, base, suffix, to);
 }
 
 bool
@@ -80,21 +79,37 @@ st_dir_try_open(const struct st_dir *d, const char *path, enum rk_open how)
 /* --- the folder of a log that need not be open */
 
 bool
+st_entry_file(const struct st_dir *d, const struct st_entry *e, const char *name, char to[PATH_MAX])
+{
+	return snprintf(to, PATH_MAX, "%s/%s-%" PRId32 "%s%s%s", d->path, e->topic, e->partition,
+	    e->tail == NULL ? "" : e->tail, name[0] == '\0' ? "" : "/", name) < PATH_MAX;
+}
+
+bool
 st_entry_segment_path(const struct st_dir *d, const struct st_entry *e, int64_t base, const char *suffix,
     char to[PATH_MAX])
 {
-	return snprintf(to, PATH_MAX, "%s/%s-%" PRId32 "/%020" PRId64 "%s", d->path, e->topic, e->partition, base, suffix)
-	    < PATH_MAX;
+	char name[100];
+
+	rk_assert(base >= 0 && strlen(suffix) < 80);
+	snprintf(name, sizeof name, "%020" PRId64 "%s", base, suffix);
+	return st_entry_file(d, e, name, to);
+}
+
+bool
+st_entry_has_file(const struct st_dir *d, const struct st_entry *e, int64_t base, const char *suffix)
+{
+	char path[PATH_MAX];
+
+	return st_entry_segment_path(d, e, base, suffix, path) && st_dir_try_open(d, path, RK_OPEN_READ) == RK_OK;
 }
 
 enum rk_err
-st_entry_list(const struct st_dir *d, const struct st_entry *e, void (*fn)(void *, const char *, bool), void *arg)
+st_entry_list(const struct st_dir *d, const struct st_entry *e, rk_entry *fn, void *arg)
 {
 	char path[PATH_MAX];
-	int len = snprintf(path, sizeof path, "%s/%s-%" PRId32 "%s", d->path, e->topic, e->partition,
-	    e->tail == NULL ? "" : e->tail);
 
-	return len < PATH_MAX ? rk_dir_list(d->env, path, fn, arg) : RK_KAFKA_STORAGE_ERROR;
+	return st_entry_file(d, e, "", path) ? rk_dir_list(d->env, path, fn, arg) : RK_KAFKA_STORAGE_ERROR;
 }
 
 static void

@@ -1,56 +1,34 @@
-/* pledge.h - what a directory of log.dirs vouches for over a crash.
+/* pledge.h - whether a log directory is intact: it has every record that the broker has acknowledged.
  *
  * With write.caching=false nobody is told of a record that is not on stable storage. So a broker that crashed has all
  * that anybody was promised, and may say so when it registers again (src/node/broker/pledge.c), as long as the
- * directory is the one that it had, and no log in it was found damaged since.
+ * directory is the one that it had, and no log in it was found damaged since. The manifest's state has the evidence:
  *
- * The file .rookery-pledge, beside Kafka's own, which neither minds:
+ *	incarnations  of the processes that have had the directory since it was last known to be whole, as registered
+ *	              with the controllers, oldest first. A loss empties the list
+ *	asks          the last one may have asked to be registered, and has done nothing else under that name
+ *	dirs          how many directories it had online. A start with fewer has lost one
+ *	boot          of the machine in which it ran; 0: unknown
+ *	torn          it has inherited logs that were not recovered since the machine was restarted
+ *	cached        acknowledged records may be in the page cache only (write.caching), and are lost with the next boot
  *
- *	1                                                                                  its version
- *	<incarnation> <boot> <written, ms> asks|has cached|synced <directories> [torn]     for each process, oldest first
- *
- * The incarnations (as registered with the controllers) of the processes that have had this directory since it was
- * last known to be whole, and the boot of the machine in which each ran. A directory that was put back from a copy
- * shows it: the file was made long after it says that it was written, or a file is older than its own creation.
- *
- * "cached": acknowledged records may be in the page cache only (write.caching), and are lost with the next boot. It is
- * on disk before the first such acknowledgement, passes to the next process, and is withdrawn only when those records
- * are synced: no config is consulted after a crash. Earlier releases end the line before it, which counts as "cached".
- *
- * <directories>: how many directories the broker had online. A start with fewer has lost one.
- *
- * "torn": the process inherited logs that have not been recovered since the machine was restarted.
- *
- * "asks": the last one may have asked to be registered, and has done nothing else under that name. */
+ * A directory that was put back from a copy shows it: its files were written long after the manifest says, or are older
+ * than their own creation. */
 #ifndef ST_PLEDGE_H
 #define ST_PLEDGE_H
 #include "storage/dir/dir.h"
 
-/* False only if the file shows that the machine has kept running since every log was last known to be whole. For
- * st_dir_open, before the file is replaced. Waits. */
-bool st_pledge_may_be_torn(struct st_dir *);
-bool st_pledge_shows_reboot(struct st_dir *); /* likewise: true only if the file shows a restart of the machine */
-/* It vouches for all that process had promised. *rebooted is set if the machine was restarted since. Waits. */
-bool st_pledge_holds(struct st_dir *, struct rk_uuid process, bool *rebooted);
-/* The last one, if it only asks; else zero. Waits. */
-struct rk_uuid st_pledge_asker(struct st_dir *);
+bool st_pledge_holds(const struct st_dir *, struct rk_uuid process); /* it vouches for all that process had promised */
+struct rk_uuid st_pledge_asker(const struct st_dir *);               /* the last one, if it only asks; else zero */
 /* From now on process has it, which may be the last one again. since: the oldest one that is still vouched for; zero:
- * none. Durable. Waits. */
+ * none. Waits. After an error, a crash counts as a loss until the manifest has been written. */
 rk_must_use enum rk_err st_pledge_give(struct st_dir *, struct rk_uuid since, struct rk_uuid process, bool asks);
-/* Removes a file whose update failed with that error, without declaring a loss. True: it is durably gone. Waits. */
-rk_must_use bool st_pledge_remove(struct st_dir *, enum rk_err);
-/* The file could not be written, or was removed because it could not be updated. A crash then counts as a loss. */
-bool st_pledge_missing(const struct st_dir *);
-/* Writes a missing file for a registered process, unless the pledge is broken. Tries once a second, and then waits. */
-void st_pledge_restore(struct st_dir *, struct rk_uuid process);
-/* Something that was promised is not there, or may not be: the file is removed, durably, before anything is changed
- * because of it. Waits. */
+/* Something that was promised is not there, or may not be. Call it before anything changes for that reason. Waits. */
 void st_pledge_break(struct st_dir *, const char *why);
 bool st_pledge_broken(const struct st_dir *); /* since it was opened, or given last */
 uint32_t st_pledge_losses(const struct st_dir *); /* grows with every call of st_pledge_break */
 
-/* The number of directories that the last process had online; 0: unknown. Waits. */
-uint32_t st_pledge_dirs(struct st_dir *);
+uint32_t st_pledge_dirs(const struct st_dir *);           /* of the last process that has given it; 0: unknown */
 void st_pledge_set_dirs(struct st_dir *, uint32_t count); /* for the following calls of st_pledge_give */
 
 /* Call before the log's current end is acknowledged without a sync. The first call for a directory records "cached",
@@ -60,4 +38,11 @@ bool st_pledge_cached(const struct st_dir *);
 /* Withdraws "cached" if everything that was acknowledged without a sync has been synced since, and then waits.
  * False: a sync is outstanding, so call again later. */
 bool st_pledge_uncache(struct st_dir *);
+
+/* --- for storage, when the directory is opened */
+int64_t st_pledge_boot(struct rk_str name);
+bool st_pledge_is_copy(const struct st_dir *, const char *path, int64_t written_ms);
+bool st_pledge_restored(const struct st_dir *, bool has_copy); /* also looks at the checkpoints, and logs it */
+void st_pledge_loaded(struct st_dir *, bool both_copies, int64_t written_ms); /* from the manifest */
+void st_pledge_open(struct st_dir *);                                         /* the state becomes this process's */
 #endif

@@ -3,9 +3,8 @@
 #include "storage/integrity/aside.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 
-enum { SEGLIST_WAIT_MS = 20 };
+enum { MANIFEST_WAIT_MS = 20 };
 
 /* The deleted segments of one topic name that are still on the disk. */
 struct deleted_topic {
@@ -22,6 +21,7 @@ struct waiting {
 	int64_t due_ms;
 	struct deleted_topic *of; /* NULL: its bytes are not counted */
 	int64_t bytes;
+	uint64_t retracts; /* the manifest's, when it was added */
 	bool is_dir;
 	char path[];
 };
@@ -36,6 +36,7 @@ add_waiting(struct st_dir *d, const char *path, bool is_dir, int64_t delay_ms)
 	rk_assert(delay_ms >= 0);
 	w->due_ms = rk_after(rk_now(d->env), delay_ms);
 	w->is_dir = is_dir;
+	w->retracts = d->manifest->retracts;
 	memcpy(w->path, path, n);
 	while (at->prev != &d->waiting && rk_of(at->prev, struct waiting, in)->due_ms > w->due_ms)
 		at = at->prev;
@@ -174,6 +175,13 @@ remove_folder(struct st_dir *d, const char *path)
 	return err == RK_OK ? st_dir_unlink(d, path) : err;
 }
 
+/* A segment's .deleted file may still have to explain its absence (st_log_drop_segment). A full disk cannot wait. */
+static bool
+manifest_needs(const struct st_dir *d, const struct waiting *w)
+{
+	return !w->is_dir && w->retracts > d->manifest->durable && !(d->tight && d->manifest->needs_snapshot);
+}
+
 int64_t
 st_removals_run(struct st_dir *d, int64_t now_ms)
 {
@@ -183,8 +191,8 @@ st_removals_run(struct st_dir *d, int64_t now_ms)
 		struct waiting *w = rk_of(d->waiting.next, struct waiting, in);
 		if (w->due_ms > now_ms && !hurry)
 			return w->due_ms;
-		if (st_seglist_needs(d, w->path))
-			return d->failed ? INT64_MAX : now_ms + (d->seglist->saving != NULL ? SEGLIST_WAIT_MS : ST_FULL_RETRY_MS);
+		if (manifest_needs(d, w))
+			return d->failed ? INT64_MAX : now_ms + MANIFEST_WAIT_MS;
 		enum rk_err err =
 		    w->is_dir ? remove_folder(d, w->path) : st_dir_unlink(d, w->path);
 		if (err == RK_NO_SPACE)

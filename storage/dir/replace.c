@@ -39,8 +39,7 @@ static enum rk_err
 install(struct st_replace *r)
 {
 	struct st_dir *d = r->dir;
-	enum rk_err err =
-	    r->use_reserve ? st_with_reserve(d, rk_file_rename(r->file, r->path)) : rk_file_rename(r->file, r->path);
+	enum rk_err err = rk_file_rename(r->file, r->path);
 
 	r->renamed = err == RK_OK;
 	close_file(r);

@@ -11,7 +11,6 @@ struct st_replace {
 	char path[PATH_MAX];
 	void (*done)(struct st_replace *, enum rk_err);
 	bool sync_folder; /* the new name is durable before done is called */
-	bool use_reserve; /* for the rename */
 	bool cancelled;   /* may be set at any time: the text is outdated, and gets no rename any more */
 
 	struct rk_file *file; /* the new file, and after its rename the directory */

@@ -92,6 +92,7 @@ overwrite(struct st_log *l, struct st_segment *s, uint32_t pos, const struct st_
 
 	if (err != RK_OK)
 		return err;
+	s->ms_confirmed = false;
 	err = rk_file_sync_wait(s->log);
 	if (err != RK_OK)
 		st_log_break(l, "fsync of a repaired segment failed", err);
@@ -122,7 +123,7 @@ remove_indexes(struct st_log *l, struct st_segment *s)
 
 	st_index_close(&s->offsets);
 	st_index_close(&s->times);
-	s->rebuilt = s->ms_known = false;
+	s->rebuilt = s->ms_known = s->ms_confirmed = false;
 	for (size_t i = 0; i < rk_countof(suffix); i++) {
 		enum rk_err err = st_segment_path(l, s->base, suffix[i], path) ? rk_path_remove(st_log_env(l), path)
 									       : RK_KAFKA_STORAGE_ERROR;
@@ -144,12 +145,11 @@ rewrite(struct st_log *l, struct st_segment *s, const struct st_damage *d, const
 		return RK_KAFKA_STORAGE_ERROR;
 	/* New holes must lie below the recovery point on disk, and the journal must not refer to the old positions. */
 	enum rk_err err = st_log_sync_wait(l);
-	if (err == RK_OK)
-		err = st_dir_save(l->dir);
-	if (err == RK_OK) /* a gap before the next segment must outlive that checkpoint; remove_indexes syncs the name */
-		err = st_gaps_allow(l, s[1].base);
-	if (err == RK_OK)
-		err = st_seglist_retract(l, s->base);
+	if (err == RK_OK && (err = st_log_note_points(l)) == RK_OK) {
+		st_gaps_allow(l, s[1].base);
+		st_account_drop(l, s->base);
+		err = st_manifest_commit(l->dir);
+	}
 	if (err == RK_OK)
 		err = rk_file_open(st_log_env(l), draft, RK_OPEN_CREATE, &file);
 	if (err != RK_OK)
@@ -172,6 +172,7 @@ rewrite(struct st_log *l, struct st_segment *s, const struct st_damage *d, const
 	err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
 	if (err != RK_OK)
 		st_log_break(l, "fsync of a repaired segment failed", err);
+	st_account_segment(l, s);
 	return err;
 }
 

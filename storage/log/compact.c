@@ -290,8 +290,7 @@ st_compact_end(struct st_compact *c)
 		forget_new(c);
 	} else if (told.err == RK_OK && c->noted_end > c->first) {
 		told.end = c->noted_end;
-		l->entry->cleaned = c->noted_end;
-		told.err = st_dir_save_cleaned(l->dir);
+		st_account_set(l->dir, l->entry, ST_CLEANER, c->noted_end);
 	}
 	st_compact_free(c);
 	return told;
@@ -580,6 +579,19 @@ rename_all(struct st_compact *c, const char *from_tail, const char *to_tail)
 	return err;
 }
 
+/* Holes must lie below the recovery point in the manifest: by the next start the topic may be compacted no more. */
+static enum rk_err
+retract_sources(struct st_compact *c)
+{
+	struct st_log *l = c->log;
+	enum rk_err err = st_log_note_points(l);
+
+	st_gaps_allow(l, upper(l, st_log_floor(l, c->source[c->group_end - 1].base)));
+	for (uint32_t i = c->group; i < c->group_end; i++)
+		st_account_drop(l, c->source[i].base);
+	return err == RK_OK ? st_manifest_commit(l->dir) : err;
+}
+
 /* Old segments out, the new one in. From here on a failure leaves names that only the next start can put right. */
 static enum rk_err
 exchange(struct st_compact *c)
@@ -608,6 +620,9 @@ exchange(struct st_compact *c)
 	st_segment_init(&s, c->source[c->group].base);
 	s.log = c->to;
 	s.bytes = c->to_bytes;
+	s.max_ms = c->max_ms;
+	s.max_last = c->max_last;
+	s.ms_known = s.ms_confirmed = true;
 	rk_file_unpin(c->to);
 	c->to = NULL;
 	(void)!rk_mem_room((void **)&l->hot->seg, l->hot->count, &l->hot->cap, sizeof s);
@@ -617,6 +632,7 @@ exchange(struct st_compact *c)
 	st_log_count_segments(l);
 	st_log_forget_recent(l);
 	l->looked = false;
+	st_account_segment(l, &l->hot->seg[at]);
 	st_log_check(l);
 	return RK_OK;
 }
@@ -667,7 +683,7 @@ folder_synced(void *arg, enum rk_err err)
 	rk_assert(c->busy && c->parts == 1);
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
-	if (err == RK_OK && (err = exchange(c)) == RK_OK) {
+	if (err == RK_OK && (err = retract_sources(c)) == RK_OK && (err = exchange(c)) == RK_OK) {
 		finish_group(c);
 		return;
 	}
@@ -746,13 +762,7 @@ sync_files(struct st_compact *c)
 	}
 	rk_file_hold(c->to);
 	c->part[c->parts++] = c->to;
-	/* Holes must lie below the recovery point on the disk: by the next start the topic may be compacted no more. */
-	err = c->pointed ? RK_OK : st_dir_save(c->log->dir);
-	c->pointed = true;
-	if (err == RK_OK) /* and they must outlive the loss of that checkpoint */
-		err = st_gaps_allow(c->log, upper(c->log, st_log_floor(c->log, c->source[c->group_end - 1].base)));
-	if (err == RK_OK)
-		err = spill(c, ".index", &c->offsets);
+	err = spill(c, ".index", &c->offsets);
 	if (err == RK_OK)
 		err = spill(c, ".timeindex", &c->times);
 	if (err == RK_OK)

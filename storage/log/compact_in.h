@@ -70,7 +70,6 @@ struct st_compact {
 	int64_t now_ms, first, limit;
 	struct st_compacted told;
 	bool busy, over;
-	bool pointed;                /* the checkpoint has a recovery point behind all that this round changes */
 	bool swapped;                /* the new segment may have its .swap names, and the old ones are all there */
 	enum st_compact_phase { ST_NOTING, ST_COPYING, ST_SYNCING } phase;
 	rk_done *done;

@@ -1,12 +1,11 @@
 /* future.c - a partition on its way from one directory of this node to another.
  *
  * While it is filled its folder is called <topic>-<partition>.<32 hex>-future, as in Kafka; the other directory
- * holds the partition. In its own directory it is the only folder of that partition, so its lines in the checkpoints
- * bear the partition's name, and stay right when the folder is renamed. */
+ * holds the partition. In its own directory it is the only folder of that partition, so its account in the manifest
+ * bears the partition's name, and stays right when the folder is renamed. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 #include "storage/dir/deletion.h"
-#include "storage/dir/seglist_in.h"
 
 enum { HEX = 32 };
 #define FUTURE "-future"
@@ -61,7 +60,8 @@ st_log_promote(struct st_log *l)
 		return RK_KAFKA_STORAGE_ERROR;
 	st_log_path(l, from);
 	/* Where it begins was promised (DeleteRecords) by the folder whose place it takes. */
-	enum rk_err err = st_log_start_kept(l) == l->start ? RK_OK : st_dir_save(l->dir);
+	(void)st_account_synced(l, l->synced);
+	enum rk_err err = st_log_save(l);
 	if (err != RK_OK)
 		return err;
 	e->tail = NULL;
@@ -73,7 +73,6 @@ st_log_promote(struct st_log *l)
 		return err;
 	}
 	rk_mem_put(tail);
-	st_seglist_soon(l->dir);
 	err = rk_dir_sync(st_log_env(l), l->dir->path);
 	if (err != RK_OK)
 		st_log_break(l, "fsync of the directory failed", err);
@@ -163,9 +162,9 @@ parse(const char *name, struct rk_str *topic, int32_t *partition)
 	return head;
 }
 
-/* The partition has a second folder here, which someone put there by hand. The recovery point may belong to either, so
- * it goes first, durably. The future log may have records that the other folder lacks, so it is kept. After a failure
- * the next start finds both folders again. */
+/* The partition has a second folder here, which someone put there by hand. The account may describe either, so
+ * its offsets go first, durably. The future log may have records that the other folder lacks, so it is kept. After a
+ * failure the next start finds both folders again. */
 static void
 keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
 {
@@ -173,9 +172,10 @@ keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
 	int stem = (int)(strlen(name) - (sizeof FUTURE - 1));
 
 	rk_assert(e->found && e->log == NULL);
-	e->recovery = e->high = -1;
-	d->stale = d->highs_stale = true;
-	enum rk_err err = st_with_reserve(d, st_dir_save(d));
+	st_dir_lower(d, e, -1);
+	while (e->listed.count > 0)
+		st_account_unlist(d, e, e->listed.count - 1);
+	enum rk_err err = st_manifest_settle(d);
 	if (err == RK_OK && (snprintf(from, sizeof from, "%s/%s", d->path, name) >= PATH_MAX
 	    || snprintf(to, sizeof to, "%s/%.*s-stray", d->path, stem, name) >= PATH_MAX))
 		err = RK_KAFKA_STORAGE_ERROR;
@@ -194,8 +194,8 @@ keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
 void
 st_futures_take(struct st_dir *d)
 {
-	while (!rk_list_empty(&d->futures)) {
-		struct listed *l = rk_of(d->futures.next, struct listed, in);
+	rk_list_each(&d->futures, m) {
+		const struct listed *l = rk_of(m, struct listed, in);
 		struct rk_str topic = RK_STR_NULL;
 		int32_t partition = -1;
 		size_t head = parse(l->name, &topic, &partition);
@@ -206,9 +206,19 @@ st_futures_take(struct st_dir *d)
 			keep_as_stray(d, e, l->name);
 		} else {
 			e->found = true;
+			e->left = !d->was_clean;
 			e->tail = rk_mem_str(l->name + head, strlen(l->name + head));
+			e->topic_id = (struct rk_uuid){{0}}; /* a crash has interrupted st_log_promote */
+			e->listed.count = 0;
 		}
-		rk_list_del(&l->in);
-		rk_mem_put(l);
 	}
+	st_futures_forget(d);
+}
+
+void
+st_futures_forget(struct st_dir *d)
+{
+	rk_list_each_safe(&d->futures, m, next)
+		rk_mem_put(rk_of(m, struct listed, in));
+	rk_list_init(&d->futures);
 }

@@ -1,7 +1,6 @@
 /* log.c - the lifecycle of a log: creation, its topic ID, closing and deletion. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 
 enum { ID_TEXT = 128 };
 
@@ -69,7 +68,7 @@ st_log_new(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, b
 	l->dir = d;
 	l->entry = e;
 	l->rules = rules;
-	rk_list_init(&l->keeps);
+	rk_list_init(&l->keeps.in);
 	rk_list_init(&l->brings);
 	l->begun = -1;
 	l->last_epoch = ST_EPOCH_UNREAD;
@@ -86,7 +85,7 @@ st_log_free(struct st_log *l)
 		return;
 	rk_assert(l->magic == ST_LOG_MAGIC && l->entry->log == l);
 	st_round_abandon(l);
-	rk_list_del(&l->keeps);
+	rk_list_del(&l->keeps.in);
 	st_journal_leave(l, false);
 	st_log_bring_over(l);
 	st_compact_void(l);
@@ -110,8 +109,6 @@ unmake(struct st_log *l)
 	if (l->has_id && st_log_file(l, "partition.metadata", path))
 		(void)!rk_path_remove(st_log_env(l), path);
 	if (l->hot->count > 0 && st_segment_path(l, 0, ".log", path))
-		(void)!rk_path_remove(st_log_env(l), path);
-	if (l->hot->preallocated && st_segment_path(l, 0, ST_PREALLOCATED_SUFFIX, path))
 		(void)!rk_path_remove(st_log_env(l), path);
 	(void)!rk_path_remove(st_log_env(l), st_log_path(l, path));
 }
@@ -144,8 +141,8 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		rk_mem_put(tail);
 		return RK_EXISTS;
 	}
-	/* An earlier log of that name, deleted by this process or another one, may have left lines in the checkpoints.
-	 * After a crash they would vouch for this one's records, and hide those below the old start. */
+	/* An earlier log of that name, deleted by this process or another one, may have left its account.
+	 * After a crash that would vouch for this one's records, and hide those below the old start. */
 	enum rk_err err = RK_OK;
 	if (e != NULL && e->leftover != ST_NO_LEFTOVER)
 		err = st_leftover_clear(d, e);
@@ -157,11 +154,7 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		rk_mem_put(tail);
 		return err;
 	}
-	err = d->stale || d->cleaned_stale ? st_dir_save(d) : RK_OK;
-	if (err == RK_OK)
-		err = st_outdated_save_highs(d);
-	if (err == RK_OK && d->seglist->lists_deleted)
-		err = st_seglist_settle(d);
+	err = st_manifest_settle(d);
 	e = st_dir_entry(d, topic, partition, true);
 	e->tail = tail;
 	struct st_log *l = st_log_new(d, e, rules, true);
@@ -181,9 +174,9 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	}
 	st_log_new_producers(l);
 	st_durable_folder_added(l);
+	st_gaps_allow(l, 0);
 	l->last_epoch = -1;
 	e->found = true;
-	st_outdated_lower(l);
 	rk_assert(l->start == 0 && l->end == 0 && l->hot->count == 1);
 	*out = l;
 	return RK_OK;
@@ -206,13 +199,7 @@ st_log_close(struct st_log *l)
 	if (!st_log_broken(l) && err == RK_OK) {
 		if (l->hot != NULL)
 			st_resume_settled(l);
-		/* So that the entry goes on to say it after the log is gone. */
-		l->dir->stale |=
-		    l->entry->start != l->start || l->entry->recovery != st_log_recovery_point(l);
-		l->entry->start = l->start;
-		l->entry->recovery = st_log_recovery_point(l);
-		rk_assert(l->entry->recovery == l->end); /* a clean start takes it for the end */
-		st_seglist_record(l);
+		err = st_log_note_points(l); /* a clean start takes the recovery point for the end */
 	}
 	st_log_free(l);
 	return err;
@@ -221,7 +208,6 @@ st_log_close(struct st_log *l)
 void
 st_log_free_deleted(struct st_log *l)
 {
-	l->dir->stale |= l->start > 0; /* its start may be on its way to the checkpoint, and the entry not know */
 	st_journal_leave(l, true);
 	st_tail_abandon(l);
 	st_log_free(l);

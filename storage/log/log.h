@@ -150,12 +150,10 @@ rk_must_use enum rk_err st_log_end_below(struct st_log *, int64_t *offset);
 rk_must_use enum rk_err st_log_may_have_marker(struct st_log *, int64_t offset, bool *found);
 /* Forgets everything and starts anew at offset (a follower whose leader's log starts later). Waits. */
 rk_must_use enum rk_err st_log_restart(struct st_log *, int64_t offset);
-/* For a log that was just opened, before st_dir_take_missing: if its folder was moved by hand from that directory after
- * a clean shutdown, it gets its log start offset back. May wait. */
-void st_log_inherit_start(struct st_log *, struct st_dir *former);
+
 /* Moves the log start (DeleteRecords, retention on the leader). Whole segments below go away later.
- * RK_OFFSET_OUT_OF_RANGE: past the end. It outlives a crash when st_log_start_kept says so: the next checkpoint of
- * the directory has it, or, for somebody who waits, the next st_dir_keep_starts after st_log_keep_start. */
+ * RK_OFFSET_OUT_OF_RANGE: past the end. It outlives a crash when st_log_start_kept says so: the next st_dir_save has
+ * it, or, for somebody who waits, the edit of the manifest that st_log_keep_start asks for. */
 rk_must_use enum rk_err st_log_set_start(struct st_log *, int64_t offset);
 int64_t st_log_start_kept(const struct st_log *); /* no crash brings back what lies below it */
 /* Asks for the log start to be kept. on_stable (st_log_watch) tells when that is so; or that there was no room for it:

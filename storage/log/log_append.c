@@ -208,7 +208,7 @@ ready(struct st_log *l)
 		st_dir_refused(l->dir);
 		return RK_NO_SPACE;
 	}
-	enum rk_err err = l->outdated ? st_outdated_save(l) : RK_OK;
+	enum rk_err err = l->retracts > l->dir->manifest->durable ? st_manifest_settle(l->dir) : RK_OK;
 	if (err != RK_OK)
 		return err;
 	return st_log_producers(l) == NULL ? RK_KAFKA_STORAGE_ERROR : st_log_check_end(l);
@@ -393,7 +393,7 @@ st_log_leap(struct st_log *l, int64_t offset)
 	l->end = offset;
 	err = st_log_sync_wait(l);
 	if (err == RK_OK)
-		err = st_with_reserve(l->dir, st_dir_save(l->dir));
+		err = st_log_save(l);
 	if (err != RK_OK)
 		st_log_break(l, "the log end offset could not be made durable", err);
 	st_log_check(l);

@@ -1,13 +1,12 @@
 /* log_cut.c - forgetting: the end (truncation), the beginning (retention), or everything (restart).
  *
- * A crash may come between any two steps. So first the recovery point on disk is lowered to where
+ * A crash may come between any two steps. So first the manifest retracts all that it claims from where
  * the log is going to end (what is written there later is not what it vouches for); then segments
  * go, the newest first, so that the row never has a hole; and nothing is answered before it all is
  * on stable storage. */
 #include "storage/log/log_in.h"
 #include "storage/log/retention.h"
 #include "storage/integrity/aside.h"
-#include "storage/dir/seglist_in.h"
 #include "storage/integrity/rebuild.h"
 
 /* Snapshots past the end tell of batches that are no more. */
@@ -21,31 +20,23 @@ reload_producers(struct st_log *l)
 	return err;
 }
 
-/* Lowers the recovery point on disk before anything else changes, so that a full disk refuses the cut and leaves the
- * log whole. The point rises again with the next round of sync. */
+/* Changes the manifest before anything else, so that a full disk refuses the cut and leaves the log whole. What is
+ * retracted then returns with the next round of sync. */
 static enum rk_err
 prepare(struct st_log *l, int64_t offset)
 {
-	enum rk_err err = st_outdated_before_cut(l, offset);
-
-	if (err == RK_OK)
-		err = st_seglist_cut(l, offset);
-	if (err != RK_OK || l->entry->recovery <= offset)
-		return err;
-	l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
-	l->hot->epochs_dirty = true;
-	st_log_unsettle(l);
-	return st_dir_lower(l->dir, l->entry, offset);
-}
-
-/* If a power failure kept the shorter segment and lost the marker, recovery would report a loss of records. */
-static enum rk_err
-persist_cut_marker(struct st_log *l)
-{
-	char path[PATH_MAX];
-	enum rk_err err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
-
-	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_OK : err;
+	if (l->entry->recovery > offset) {
+		l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
+		l->hot->epochs_dirty = true;
+		st_log_unsettle(l);
+	}
+	st_dir_lower(l->dir, l->entry, offset);
+	st_account_cut(l, offset);
+	st_log_cut_begins(l);
+	enum rk_err err = st_manifest_settle(l->dir);
+	if (err != RK_OK)
+		st_log_cut_ends(l);
+	return err;
 }
 
 /* The log ends at offset from now on, as far as anybody can see. */
@@ -56,23 +47,19 @@ lower(struct st_log *l, int64_t offset)
 
 	if (err == RK_OK)
 		err = st_verify_now(l);
-	st_log_cut_begins(l);
-	if (err == RK_OK && offset < l->stable)
-		err = persist_cut_marker(l);
 	st_log_unfill(l);
 	l->hot->aborted_end = INT64_MAX; /* until the producers are reloaded, the lines that go leave no open transaction */
 	st_durable_truncate(l, offset);
 	l->end = rk_min(l->end, offset);
 	l->cached_end = rk_min(l->cached_end, offset);
 	l->start = rk_min(l->start, offset);
-	st_outdated_lower(l);
+	st_account_cut(l, offset);
+	st_log_lower_points(l);
 	l->begun = -1;
 	st_log_unsettle(l);
 	st_log_forget_recent(l);
-	if (err == RK_OK)
-		err = st_dir_lower(l->dir, l->entry, offset);
 	rk_assert(l->start <= l->end && l->stable <= l->end);
-	return err == RK_OK ? st_dir_lower_start(l->dir, l->entry) : err;
+	return err == RK_OK ? st_manifest_settle(l->dir) : err;
 }
 
 /* Durably, if it could come back after a crash behind a hole that would pass for compaction's. */
@@ -82,7 +69,7 @@ drop_last(struct st_log *l)
 	char path[PATH_MAX];
 
 	rk_assert(l->magic == ST_LOG_MAGIC && l->hot->count > 0);
-	bool durably = l->hot->contiguous < 0 || l->rules->compact || st_gaps_allowed(l, st_log_active(l)->base);
+	bool durably = l->entry->gaps_end < 0 || l->rules->compact || st_gaps_allowed(l, st_log_active(l)->base);
 	enum rk_err err = st_log_drop_segment(l, l->hot->count - 1);
 	return err == RK_OK && durably ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }
@@ -106,8 +93,7 @@ cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
 static enum rk_err
 finish(struct st_log *l, enum rk_err err)
 {
-	if (err == RK_OK)
-		err = st_gaps_lower(l);
+	st_gaps_lower(l);
 	if (err == RK_OK)
 		err = reload_producers(l);
 	if (err == RK_OK)
@@ -154,8 +140,6 @@ rename_aside(struct st_log *l, uint32_t first)
 	if (err != RK_OK)
 		return finish(l, err);
 	st_log_unfill(l);
-	bool was_cutting = l->hot->cutting;
-	st_log_cut_begins(l); /* or a start would take the indexes that stay behind for those of lost segments */
 	for (; kept > first && synced == RK_OK; kept--) {
 		struct st_segment *s = &l->hot->seg[kept - 1];
 		if (s->bytes == 0)
@@ -167,7 +151,7 @@ rename_aside(struct st_log *l, uint32_t first)
 	}
 	if (synced != RK_OK)
 		return finish(l, synced);
-	if (err != RK_OK && kept == l->hot->count && !was_cutting)
+	if (err != RK_OK && kept == l->hot->count)
 		st_log_cut_ends(l);
 	if (err == RK_OK || kept == l->hot->count)
 		return err;
@@ -266,7 +250,7 @@ forget_epochs(struct st_log *l)
 		return err;
 	if (st_log_file(l, "leader-epoch-checkpoint", path))
 		err = st_dir_unlink(l->dir, path);
-	return err == RK_OK || err == RK_NOT_FOUND ? persist_cut_marker(l) : err;
+	return err == RK_OK || err == RK_NOT_FOUND ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }
 
 /* The first segment does not tell where a tiered log starts. If a crash kept the new segment and the old start, the
@@ -278,9 +262,8 @@ save_new_start(struct st_log *l)
 	if ((!l->rules->tiered && !l->rules->maybe_tiered) || st_log_start_kept(l) == l->start)
 		return RK_OK;
 	enum rk_err err = forget_epochs(l);
-	if (err != RK_OK)
-		return err;
-	err = st_with_reserve(l->dir, st_dir_save(l->dir));
+	if (err == RK_OK)
+		err = st_log_save(l);
 	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_OK : err;
 }
 
@@ -342,8 +325,7 @@ st_log_replace(struct st_log *l, const struct st_rebuild *b)
 	if ((err = st_compact_cut(l)) != RK_OK)
 		return finish(l, err);
 	int64_t lowest = rk_min(b->start, l->hot->seg[0].base);
-	if ((err = prepare(l, lowest)) == RK_OK)
-		err = st_log_restart_begins(l);
+	err = prepare(l, lowest);
 	if (err == RK_OK && (err = st_rebuild_commit(l, b)) != RK_OK && !st_log_broken(l))
 		st_log_cut_ends(l);
 	return err == RK_OK ? replace_segments(l, b, lowest) : err;
@@ -358,8 +340,6 @@ st_log_restart(struct st_log *l, int64_t offset)
 	enum rk_err err = st_log_warm(l);
 	if (err == RK_OK) /* a start that finds no segment begins the log at the durable log start */
 		err = prepare(l, rk_min(rk_min(offset, l->hot->seg[0].base), st_log_start_kept(l)));
-	if (err == RK_OK)
-		err = st_log_restart_begins(l);
 	if (err == RK_OK && l->sets_aside && (err = rename_aside(l, 0)) != RK_OK && !st_log_broken(l))
 		st_log_cut_ends(l);
 	if (err != RK_OK)
@@ -391,17 +371,6 @@ st_log_set_start(struct st_log *l, int64_t offset)
 	return RK_OK;
 }
 
-/* Without the same end, the folder may hold another history of the partition, whose records nobody has deleted. */
-void
-st_log_inherit_start(struct st_log *l, struct st_dir *former)
-{
-	const struct st_entry *e = st_dir_entry(former, rk_str_of(l->entry->topic), l->entry->partition, false);
-
-	if (e != NULL && e->kept && former->was_clean && e->recovery == l->end && e->start > l->start
-	    && st_log_set_start(l, e->start) == RK_OK)
-		(void)!st_with_reserve(l->dir, st_dir_save(l->dir)); /* or else with the next checkpoint */
-}
-
 /* --- retention */
 static int64_t
 upper(const struct st_log *l, uint32_t i)
@@ -428,20 +397,13 @@ expired(struct st_log *l, const struct st_rules *r, struct st_segment *s, int64_
 	return st_segment_confirm_times(l, s) == RK_OK && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
 }
 
-/* Tiering may be enabled for it at any time, also while this node is down. */
-static bool
-may_become_tiered(const struct st_log *l)
-{
-	return l->rules->maybe_tiered && !l->rules->tiered;
-}
-
 /* The same for the oldest segment, which may also lie below the log start. */
 static bool
 outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_ms, enum st_retention_rule *rule)
 {
 	bool below = upper(l, 0) <= l->start && (l->hot->count > 1 || l->hot->seg[0].bytes > 0);
 
-	if ((!below || may_become_tiered(l)) && expired(l, r, &l->hot->seg[0], over, now_ms, rule))
+	if (expired(l, r, &l->hot->seg[0], over, now_ms, rule))
 		return true;
 	*rule = ST_BELOW_LOG_START;
 	return below;
@@ -530,13 +492,13 @@ expired_end(struct st_log *l, const struct st_rules *r, int64_t limit, int64_t o
 	return seg[kept].base;
 }
 
-/* Retention is about to delete the oldest segment, which may have no copy. If a crash brought back the old log start,
- * the segment would be a hole in the remote range. So the start first passes all expired segments, and one background
- * write saves it for many logs. False: that has failed, or the disk cannot wait for it. */
+/* A segment is deleted only below the durable log start, where the manifest expects nothing. So the start first passes
+ * all expired segments, and one edit in the background saves it for many logs. False: that has failed, the disk cannot
+ * wait for it, or nobody would continue afterwards. */
 static bool
 awaits_start(struct st_log *l, int64_t offset)
 {
-	if (!may_become_tiered(l) || st_dir_hurries(l->dir) || (l->keeps_start >= upper(l, 0) && !st_log_start_waits(l)))
+	if (l->on_stable == NULL || l->dir->tight || (l->keeps_start >= upper(l, 0) && !st_log_start_waits(l)))
 		return false;
 	if (st_log_set_start(l, offset) != RK_OK)
 		return false;
@@ -551,7 +513,7 @@ checkpoint_start(struct st_log *l, int64_t offset, bool has_remote)
 {
 	enum rk_err err = st_log_set_start(l, offset);
 
-	if (err == RK_OK && (err = st_with_reserve(l->dir, st_dir_save(l->dir))) != RK_OK)
+	if (err == RK_OK && (err = st_log_save(l)) != RK_OK)
 		st_log_keep_start(l);
 	return err == RK_NO_SPACE && !has_remote ? RK_OK : err;
 }
@@ -578,8 +540,8 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 		enum rk_err err = RK_OK;
 		if (!succeeded(l))
 			break;
-		if ((l->rules->tiered || may_become_tiered(l)) && rk_max(st_log_start_kept(l), checkpointed) < next) {
-			int64_t end = may_become_tiered(l) ? expired_end(l, r, limit, over, now_ms) : next;
+		if (rk_max(st_log_start_kept(l), checkpointed) < next) {
+			int64_t end = expired_end(l, r, limit, over, now_ms);
 			if (awaits_start(l, end))
 				break;
 			err = checkpoint_start(l, end, has_remote);
@@ -593,8 +555,6 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 			    st_log_path(l, path), rk_err_text(err));
 			break;
 		}
-		l->start = rk_max(l->start, next);
-		st_epochs_cut_start(&l->hot->epochs, l->start);
 		over -= bytes;
 		freed += bytes;
 		if (deleted[rule].segments++ == 0)

@@ -29,6 +29,7 @@
 #include "storage/dir/replace.h"
 #include "storage/dir/resume.h"
 #include "storage/log/segment.h"
+#include "storage/manifest/manifest.h"
 #include "storage/tiered/tiered.h"
 #include "base/say.h"
 
@@ -40,21 +41,36 @@ enum { ST_LOG_MAGIC = 0x726c6f67, ST_DIR_MAGIC = 0x72646972, ST_RECENT = 32, ST_
 enum st_leftover { ST_NO_LEFTOVER, ST_LEFTOVER_DELETE, ST_LEFTOVER_STRAY, ST_LEFTOVER_UNRECOVERED };
 enum { ST_FULL_RETRY_MS = 1000 }; /* pause before work that found the disk full is retried */
 
-/* One partition's lines in the checkpoints. It lives as long as the folder. */
+/* One partition of a directory. It lives as long as the folder. Its first part is its account in the manifest. */
 struct st_entry {
+	struct rk_uuid topic_id;         /* zero: the manifest does not expect the folder (inventory.h) */
+	union {                          /* -1: none */
+		int64_t point[ST_POINTS];
+		struct {
+			int64_t recovery, high, start;
+			int64_t cleaned; /* compacted below */
+		};
+	};
+	int64_t gaps_end;                /* no gap between segments was made above it; -1: not known (log_gaps.c) */
+	bool truncating;                 /* records were cut off, and that may not be durable */
+	bool preallocated;               /* the last segment may end in zeros, whatever the config is by then */
+	bool elsewhere;                  /* inventory.h */
+	struct st_listing listed;
+
 	struct rk_node node;
+	struct rk_list changed;          /* in the manifest's entries */
+	uint64_t start_edit;             /* the edit that carries start. Until it is durable, former_start counts */
+	int64_t former_start;
+	bool forgotten;                  /* it has left the directory, and waits for the next edit */
 	struct st_log *log;              /* NULL: not open */
-	int64_t recovery, start, high;   /* as on disk; -1: no line */
-	int64_t cleaned;                 /* compacted below; -1: never */
 	int64_t retry_ms;                /* recovery found the disk full, and is not retried before; 0: it did not */
-	struct st_dir *origin;           /* moved here by hand after a crash: that directory's journal has its records */
+	struct st_dir *origin;           /* moved here by hand: that directory's journal may have its records */
 	struct st_deletion *deletion;    /* the folder waits for its rename (deletion.h); else NULL */
 	struct st_resume_point *resume;  /* the newest, which may not be on disk yet; NULL: none */
-	struct st_expected *expected;    /* its part of the segment list (seglist.h); NULL: none */
 	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */
-	bool kept;                       /* the folder is gone, and its recovery point waits for st_dir_take_missing */
+	bool kept;                       /* st_inventory_keep */
 	bool left;                       /* not opened since a crash, or freed without a close: no clean stop */
 	char *tail;                      /* ".<32 hex>-future": a replica that moves here; NULL: the partition's own folder */
 	uint8_t topic_len;
@@ -71,17 +87,11 @@ struct st_dir {
 	bool pledge_broken;              /* pledge.h */
 	bool torn;                       /* pledge.h: a power failure may have torn the logs that are not recovered yet */
 	bool rebooted;                   /* pledge.h: the page cache has nothing of the last process */
-	bool pledge_missing;             /* pledge.h */
-	int64_t pledge_retry_ms;         /* when st_pledge_restore tries next */
+	bool interrupted;                /* the last process ended during its recovery, perhaps after a truncation */
 	uint32_t losses;                 /* calls of st_pledge_break */
-	bool cached;                     /* pledge.h: acknowledged records may be in the page cache only */
+	bool cached;                     /* pledge.h: the manifest durably says so */
 	int64_t cached_retry_ms;         /* recording that failed, and is not retried before; 0: it did not */
 	uint32_t broker_dirs;            /* pledge.h: how many directories the broker has online; 0: unknown */
-	bool highs_stale;                /* the high watermark checkpoint has a line of records that are gone (outdated.c) */
-	bool cleaned_stale;              /* the cleaner's checkpoint has a line of a log that was deleted */
-	bool save_due;                   /* the recovery point of a deleted log is on disk; st_dir_tick removes it */
-	int64_t save_after_ms;           /* but not before this time */
-	bool stale;                      /* a checkpoint has a line of a log that was deleted, or lacks a closed one's */
 	struct rk_map parts;             /* of st_entry */
 	struct rk_list syncs;            /* of st_sync: rounds under way */
 	struct rk_list brings;           /* of st_bring, whose logs are gone */
@@ -90,16 +100,11 @@ struct st_dir {
 	struct rk_list deletions;        /* of st_deletion, the oldest first */
 	uint32_t deleted_since_tick;     /* logs of deleted topics */
 	struct rk_list futures;          /* while it is opened: names of -future folders */
-	uint64_t saved[2];               /* hashes of the checkpoints last written */
 	bool tight;                      /* what was held back for deletions is used up (reserve.c) */
-	bool starts_unsure;              /* a failed write of the log starts may have reached the disk */
 	int64_t freed_ms, probe_ms;      /* when a file was last removed while tight (0: never); the next probe for room */
 	uint32_t leftovers;              /* entries that are leftovers */
 	int64_t refused_ms;              /* when a record last found no room; -1: never */
-	struct rk_list keeps;            /* of st_log: whose start the next round is to keep (starts.c) */
-	struct st_replace *starts;       /* that round, under way */
-	struct rk_list keeping;          /* of st_log: those that it serves */
-	struct st_replace *later[2];     /* recovery points and high watermarks under way (checkpoints.c) */
+	struct st_waiter saving;         /* st_dir_save_later */
 	struct st_journal *journal;      /* NULL: it is disabled */
 	struct st_commit_dir commit;
 	struct st_checkpoint_dir checkpoint;
@@ -111,7 +116,7 @@ struct st_dir {
 	struct rk_say_limit damage_lines;
 	uint32_t checks;                 /* that workers were given (read_check.h) */
 	struct st_resume_dir resume;
-	struct st_seglist *seglist;
+	struct st_dir_manifest *manifest;
 	struct st_sweep *sweep;
 };
 
@@ -143,6 +148,7 @@ struct st_sync {
 	bool named;                      /* carries the folder with the checkpoint's new name */
 	bool settles;                    /* carries all that a close would write */
 	enum st_round kind;
+	struct st_waiter listing;        /* it has made a new folder or segment durable, which the manifest must list */
 	struct st_verify *verify;        /* its comparison with the device, on a worker; NULL: none */
 	struct rk_file *file[];
 };
@@ -160,9 +166,8 @@ struct st_hot {
 	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
 	bool excess;                     /* a full disk kept bytes behind the last batch from being cut off */
-	bool preallocated;               /* the folder has the file with ST_PREALLOCATED_SUFFIX */
 	bool rebuilt;                    /* the folder has the marker of storage/integrity/rebuild.h */
-	bool cutting;                    /* the folder has the file of st_log_cut_begins */
+	bool cutting;                    /* a truncation is in progress, or recovery finds that one may have been */
 	bool damaged_end;                /* st_log_check_end has to look */
 	bool epochs_dirty;               /* the checkpoint's text is behind */
 	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
@@ -173,7 +178,7 @@ struct st_hot {
 	struct st_unverified *unverified; /* what the next sync compares with the device; NULL: nothing */
 	struct st_resume_log resume;
 	int64_t rebuilt_start;           /* in the name of a rebuild's marker */
-	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
+	int64_t listed_below;            /* the manifest has all that there is to say about the segments below */
 	int64_t aborted_end;             /* the offset after the latest marker that was written to a .txnindex */
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
 	int64_t epochs_trusted;          /* from this offset on, the epochs come from the batches and not from the file */
@@ -219,10 +224,10 @@ struct st_counted {
 
 struct st_log {
 	uint32_t magic;
-	bool incomplete;                 /* broken, and segments are missing from the list: a reader would skip records */
+	bool incomplete;                 /* broken, and segments are missing from the row: a reader would skip records */
 	bool broken, again;              /* again: another round of sync follows the one under way */
 	bool has_id;
-	bool outdated;                   /* st_outdated_save comes before the next append */
+	bool claimed;                    /* st_log_claim */
 	bool more;                       /* st_log_clean waits for a sync before it goes on */
 	bool cooled;                     /* while it is cold, bytes says how many it has */
 	bool looked;                     /* the next three are as when it was last looked at by retention */
@@ -244,8 +249,9 @@ struct st_log {
 	struct st_sync *sync;            /* under way */
 	struct rk_list brings;           /* of st_bring: look-ups under way */
 	bool news;                       /* one is done */
-	struct rk_list keeps;            /* in the directory's, or a round's, of starts to be kept */
-	int64_t keeps_start;             /* what the round carries */
+	struct st_waiter keeps;          /* st_log_keep_start */
+	int64_t keeps_start;             /* what it has asked for last */
+	uint64_t retracts, gaps_edit;    /* the edits that must be durable before the next append, and the next roll */
 	struct st_compact *compact;      /* a round of compaction; NULL: none */
 	struct st_scrubbed *scrubbed;    /* NULL: no scrub is running */
 	struct st_damage *damage;        /* known damaged ranges, ascending */
@@ -265,11 +271,68 @@ st_dir_checked(const struct st_dir *d)
 	return (struct st_dir *)(uintptr_t)d;
 }
 
+static inline struct st_entry *
+st_entry_after(const struct st_dir *d, const struct st_entry *e)
+{
+	struct rk_node *n = d->parts.count == 0 ? NULL : rk_map_walk(&d->parts, e == NULL ? NULL : &e->node);
+
+	return n == NULL ? NULL : rk_of(n, struct st_entry, node);
+}
+
+/* NULL: the manifest does not list that segment. */
+static inline st_listed *
+st_entry_listed(const struct st_entry *e, int64_t base)
+{
+	uint32_t i = st_listing_find(&e->listed, base);
+
+	return i < e->listed.count && e->listed.at[i].base == base ? &e->listed.at[i] : NULL;
+}
+
+static inline bool
+st_entry_is_incomplete(const struct st_entry *e)
+{
+	return e->listed.incomplete && !e->listed.giving_up;
+}
+
+/* The offset at which the log begins if its first file has this base. The listed one may have been removed. */
+static inline int64_t
+st_entry_first_base(const struct st_entry *e, int64_t base)
+{
+	return e->listed.count > 0 ? rk_min(base, e->listed.at[0].base) : base;
+}
+
+/* True for a tiered log's file below its listed segments. Local retention may have deleted it once. */
+static inline bool
+st_log_listed_after(const struct st_log *l, int64_t base)
+{
+	return l->rules->tiered && l->entry->listed.count > 0 && base < l->entry->listed.at[0].base;
+}
+
+static inline int64_t
+st_whole_blocks(int64_t bytes)
+{
+	return (bytes + RK_BLOCK - 1) / RK_BLOCK * RK_BLOCK;
+}
+
 /* --- paths.c */
+#define ST_CLEAN_SHUTDOWN ".kafka_cleanshutdown"
 bool st_dir_file(const struct st_dir *, const char *name, char to[PATH_MAX]);
 bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
 /* The path of a file of the log; false: too long. */
 bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
+bool st_manifest_path(const struct st_dir *, uint32_t copy, char to[PATH_MAX]);
+enum rk_err st_dir_try_open(const struct st_dir *, const char *path, enum rk_open); /* and closes it */
+/* For a log that need not be open. An empty name gives the folder. */
+bool st_entry_file(const struct st_dir *, const struct st_entry *, const char *name, char to[PATH_MAX]);
+bool st_entry_segment_path(const struct st_dir *, const struct st_entry *, int64_t base, const char *suffix,
+    char to[PATH_MAX]);
+bool st_entry_has_file(const struct st_dir *, const struct st_entry *, int64_t base, const char *suffix);
+rk_must_use enum rk_err st_entry_list(const struct st_dir *, const struct st_entry *, rk_entry *, void *arg);
+struct st_bases {
+	int64_t first, last; /* of the .log files; INT64_MAX and -1 if there is none */
+	enum rk_err err;
+};
+struct st_bases st_entry_bases(const struct st_dir *, const struct st_entry *);
 
 /* --- folder.c */
 rk_must_use enum rk_err st_folder_topic_id(struct st_dir *, const char *folder_path, struct rk_uuid *); /* zero: none */
@@ -294,35 +357,19 @@ void st_removals_forget(struct st_dir *);                 /* the directory is cl
 
 /* --- entries.c */
 struct st_entry **st_dir_sorted(struct st_dir *, uint32_t *count); /* by name; the caller frees the array */
+bool st_dir_has_unrecovered(const struct st_dir *);
 struct st_entry *st_dir_entry(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
-void st_dir_forget(struct st_dir *, struct st_entry *); /* frees the entry; its lines go with the next save */
-void st_dir_drop_lines(struct st_dir *, struct st_entry *); /* the same, but the entry stays */
+void st_dir_forget(struct st_dir *, struct st_entry *);       /* frees the entry, and retracts its account */
+void st_dir_drop_account(struct st_dir *, struct st_entry *); /* the same, but the entry stays */
+/* Lowers the recovery point and the high watermark to offset, and drops later resume points. Writes nothing. */
+void st_dir_lower(struct st_dir *, struct st_entry *, int64_t offset);
 
-/* --- checkpoints.c */
-/* Reads a checkpoint into the entries. A corrupt file clears *clean, and is no error. */
-rk_must_use enum rk_err st_points_read(struct st_dir *, enum st_point, bool *clean);
-/* Writes the cleaner's checkpoint anew. Waits. */
-rk_must_use enum rk_err st_dir_save_cleaned(struct st_dir *);
-/* Begins a background write of the recovery points and the resume points. None is under way. */
-rk_must_use enum rk_err st_dir_save_points_later(struct st_dir *);
-/* Lowers a partition's recovery point on disk to offset, durably, when it stands above. Drops later resume points. */
-rk_must_use enum rk_err st_dir_lower(struct st_dir *, struct st_entry *, int64_t offset);
-
-/* Opens the replacement of the checkpoint, writes the lines to it, and frees them. */
-rk_must_use enum rk_err st_points_draft(struct st_points *, struct st_replace *);
-/* The log begins earlier than the disk may say: that is put right, durably. */
-rk_must_use enum rk_err st_dir_lower_start(struct st_dir *, struct st_entry *);
-
-/* --- outdated.c */
-/* Before a truncation below the high watermark on disk, which a start would take for a loss. Waits. */
-rk_must_use enum rk_err st_outdated_before_cut(struct st_log *, int64_t offset);
-rk_must_use enum rk_err st_outdated_save_highs(struct st_dir *); /* if they are stale. Waits */
-void st_outdated_lower(struct st_log *); /* the log is new or may have become shorter; writes nothing */
-rk_must_use enum rk_err st_outdated_save(struct st_log *); /* waits */
-
-/* --- seglist.c */
-/* Before a segment is replaced without a .deleted file. May block on I/O. */
-rk_must_use enum rk_err st_seglist_retract(struct st_log *, int64_t base);
+/* --- points.c */
+/* Notes the log's recovery point, start offset and segments as they are now. The second also commits them. */
+rk_must_use enum rk_err st_log_note_points(struct st_log *);
+rk_must_use enum rk_err st_log_save(struct st_log *);
+/* The log may have become shorter: retracts what describes records that are gone, before others take their offsets. */
+void st_log_lower_points(struct st_log *);
 
 /* --- reserve.c */
 void st_reserve_open(struct st_dir *);
@@ -358,6 +405,7 @@ void st_leftovers_retry(struct st_dir *);
 /* --- future.c */
 void st_future_listed(struct st_dir *, const char *name); /* a -future folder, met while the directory is listed */
 void st_futures_take(struct st_dir *);                    /* the listing is over: they get entries */
+void st_futures_forget(struct st_dir *);
 
 /* --- log.c */
 struct st_log *st_log_new(struct st_dir *, struct st_entry *, const struct st_rules *, bool hot); /* without segments */
@@ -390,23 +438,17 @@ void st_log_free_hot(struct st_log *);
 rk_must_use enum rk_err st_log_warm(struct st_log *);
 
 /* --- log_segments.c */
-/* While the active segment is preallocated, the folder has an empty file with this suffix. It tells recovery that zeros
- * at the segment's end are no damage, whatever the config is by then. */
-#define ST_PREALLOCATED_SUFFIX ".preallocated"
 /* Adds a segment behind the last one; its file is made. */
 rk_must_use enum rk_err st_log_grow(struct st_log *, int64_t base);
 /* Closes the active segment and starts another at base. */
 rk_must_use enum rk_err st_log_roll(struct st_log *, int64_t base);
-/* Renames a segment's files to .deleted and has them removed later; takes it out of the row. */
+/* Renames a segment's files to .deleted and has them removed later; takes it out of the row. Waits if the manifest
+ * still expects it. */
 rk_must_use enum rk_err st_log_drop_segment(struct st_log *, uint32_t at);
-/* From before records are cut off until that is durable, the folder has an empty file with this suffix. A start that
- * finds it syncs the log first: otherwise a power cut could bring the old records back among the new ones. */
-#define ST_CUTTING_SUFFIX ".truncating"
+/* From before records are cut off until that is durable, the manifest says so. A start then syncs the log first:
+ * otherwise a power failure could bring the old records back among the new ones. The caller settles the manifest. */
 void st_log_cut_begins(struct st_log *);
 void st_log_cut_ends(struct st_log *);
-/* The same before all segments are replaced. That has to wait for room: without the file, a start would report a folder
- * without segments as a loss. */
-rk_must_use enum rk_err st_log_restart_begins(struct st_log *);
 
 /* --- log_info.c */
 void st_log_check(const struct st_log *); /* what must hold between any two calls */
@@ -505,13 +547,12 @@ void st_verify_recovered(const struct st_recovery *, uint32_t count);
 void st_verify_forget(struct st_log *);
 void st_verify_free(struct st_verify *); /* its job will not come back */
 
-/* --- log_gaps.c. Changes are durable with the next sync of the folder. */
-void st_gaps_listed(struct st_log *, int64_t offset, const char *suffix); /* a file of the folder */
-/* Before a segment is added at base. Waits if that leaves a gap: st_gaps_allow must follow then. */
+/* --- log_gaps.c */
+/* Before a segment is added at base. Waits if that leaves a gap. */
 rk_must_use enum rk_err st_gaps_before_roll(struct st_log *, int64_t base);
-/* There may be gaps up to the segment at base. Everything before it is synced. */
-rk_must_use enum rk_err st_gaps_allow(struct st_log *, int64_t base);
-rk_must_use enum rk_err st_gaps_lower(struct st_log *);      /* segments have gone from the end */
+/* There may be gaps up to the segment at base. Everything before it is synced. The caller commits the manifest. */
+void st_gaps_allow(struct st_log *, int64_t base);
+void st_gaps_lower(struct st_log *);                         /* segments have gone from the end */
 bool st_gaps_allowed(const struct st_log *, int64_t base);   /* a gap before this segment is no loss */
 
 /* --- storage/recovery/recover.c */

@@ -5,7 +5,6 @@
  * pages) and a look at the headers behind the place it names. */
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
-#include "storage/dir/seglist_in.h"
 
 /* The batch that holds offset, or the first behind it, among the recent ones. */
 bool
@@ -84,7 +83,7 @@ judge(struct st_log *l, int64_t offset, int64_t limit)
 	/* After a failed sync the page cache may hold what the disk never will. */
 	if (st_log_broken(l) && offset > l->stable)
 		return RK_KAFKA_STORAGE_ERROR;
-	return st_seglist_lacks(l, offset, offset) ? RK_KAFKA_STORAGE_ERROR : RK_OK;
+	return st_check_lacks(l, offset, offset) ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 
 /* Remote storage may have the offsets that a tiered log lacks between two segments. */
@@ -92,7 +91,7 @@ static bool
 skips_remote_records(struct st_log *l, int64_t offset, int64_t base)
 {
 	return offset < base && l->rules->tiered && l->reader != NULL
-	    && !l->reader->may_skip(l->reader_arg, offset, base, l->hot->contiguous < 0 || st_gaps_allowed(l, base));
+	    && !l->reader->may_skip(l->reader_arg, offset, base, l->entry->gaps_end < 0 || st_gaps_allowed(l, base));
 }
 
 static enum rk_err
@@ -109,7 +108,7 @@ slice(struct st_log *l, int64_t offset, int64_t limit, struct st_place *p, uint3
 	enum rk_err err = st_log_warm(l);
 	if (err == RK_OK)
 		err = st_log_place(l, offset, p);
-	if (err == RK_OK && st_seglist_lacks(l, offset, l->hot->seg[p->seg].base))
+	if (err == RK_OK && st_check_lacks(l, offset, l->hot->seg[p->seg].base))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK && skips_remote_records(l, offset, l->hot->seg[p->seg].base))
 		return RK_KAFKA_STORAGE_ERROR;
@@ -327,7 +326,7 @@ st_log_aborted(struct st_log *l, int64_t offset, int64_t limit, struct rk_arena 
 
 	*out = NULL;
 	*count = 0;
-	if (st_seglist_lacks_aborts(l, offset))
+	if (st_check_lacks_aborts(l, offset))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK && st_log_is_remote(l, offset))
 		return l->reader == NULL ? RK_KAFKA_STORAGE_ERROR : l->reader->aborted(l->reader_arg, offset, limit, a, out, count);

@@ -1,23 +1,15 @@
-/* log_segments.c - adds, rolls and drops segments, and keeps the markers that describe them to recovery. */
+/* log_segments.c - adds, rolls and drops segments. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 
-/* Errors are ignored: without the file, a crash is reported as a loss at worst. */
+/* Until that is written, the size of the file shows it, unless segment.bytes changes too. */
 static void
 mark_preallocated(struct st_log *l, bool preallocated)
 {
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	if (l->hot->preallocated == preallocated || !st_segment_path(l, 0, ST_PREALLOCATED_SUFFIX, path))
+	if (l->entry->preallocated == preallocated)
 		return;
-	if (!preallocated) {
-		l->hot->preallocated = rk_path_remove(st_log_env(l), path) != RK_OK;
-	} else if (rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) == RK_OK) {
-		rk_file_drop(f);
-		l->hot->preallocated = true;
-	}
+	l->entry->preallocated = preallocated;
+	st_manifest_note(l->dir, l->entry);
 }
 
 /* A log that has lost all its segments to a restart does without, because it would otherwise fail its directory. */
@@ -39,7 +31,7 @@ add_segment(struct st_log *l, int64_t base)
 
 	rk_assert(h->count == 0 || h->seg[h->count - 1].base < base);
 	st_segment_init(&s, base);
-	s.ms_known = s.offsets.known = s.times.known = true;
+	s.ms_known = s.ms_confirmed = s.offsets.known = s.times.known = true;
 	s.made_ms = rk_now(st_log_env(l));
 	enum rk_err err = st_segment_open(l, &s, true);
 	if (err == RK_OK)
@@ -147,8 +139,10 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 
 	rk_assert(at < l->hot->count);
 	st_damage_forget(l, s->base, s->base);
-	st_seglist_before_drop(l, s->base);
-	st_seglist_drop(l, s->base);
+	/* Local retention does not wait for the manifest. Until then, the .deleted file explains the oldest segment. */
+	bool explained = at == 0 && l->rules->tiered && s->base >= l->entry->cleaned;
+	if (st_account_drop(l, s->base) && !explained && st_manifest_settle(l->dir) == RK_KAFKA_STORAGE_ERROR)
+		return RK_KAFKA_STORAGE_ERROR; /* a full disk does not prevent it: a crash then raises a false alarm */
 	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
 		snprintf(gone, sizeof gone, "%s.deleted", suffix[i]);
 		if (!st_segment_path(l, s->base, suffix[i], from)
@@ -158,7 +152,7 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 		if (err == RK_OK)
 			st_dir_remove_records_later(l->dir, to, false, l->rules->file_delete_delay_ms, l->entry->topic,
 			    i == 0 ? s->bytes : 0);
-		else if (err == RK_NO_SPACE && (err = st_seglist_settle(l->dir)) == RK_OK) /* no room for the longer name */
+		else if (err == RK_NO_SPACE && st_manifest_settle(l->dir) != RK_KAFKA_STORAGE_ERROR) /* no room for the longer name */
 			err = st_durable_remove(l, from);
 		/* An index that outlives its segment is emptied when that name is used again. */
 		if (err != RK_OK && err != RK_NOT_FOUND && (i == 0 || err != RK_NO_SPACE))
@@ -172,44 +166,20 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 	return RK_OK;
 }
 
-static enum rk_err
-create_cut_marker(struct st_log *l)
-{
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	if (l->hot->cutting)
-		return RK_OK;
-	if (!st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
-	if (err == RK_OK)
-		rk_file_drop(f);
-	l->hot->cutting = err == RK_OK;
-	return err;
-}
-
-/* Without room the cut goes ahead. */
 void
 st_log_cut_begins(struct st_log *l)
 {
-	(void)!create_cut_marker(l);
+	l->hot->cutting = true;
+	if (!l->entry->truncating)
+		st_manifest_retract(l->dir, l->entry);
+	l->entry->truncating = true;
 }
 
-enum rk_err
-st_log_restart_begins(struct st_log *l)
-{
-	enum rk_err err = st_with_reserve(l->dir, create_cut_marker(l));
-
-	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? err : RK_OK; /* a failing disk breaks the log later */
-}
-
+/* If a crash comes first, one more start takes the log for truncated. */
 void
 st_log_cut_ends(struct st_log *l)
 {
-	char path[PATH_MAX];
-
-	if (l->hot->cutting && st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
-		(void)!st_dir_unlink(l->dir, path); /* if it stays, one more start takes the log for truncated */
-	l->hot->cutting = false;
+	if (l->entry->truncating)
+		st_manifest_note(l->dir, l->entry);
+	l->entry->truncating = l->hot->cutting = false;
 }

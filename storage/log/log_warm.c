@@ -1,7 +1,6 @@
 /* log_warm.c - loads a log's state when it is used, and releases it when the log is idle. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 
 void
 st_log_make_hot(struct st_log *l)
@@ -11,7 +10,7 @@ st_log_make_hot(struct st_log *l)
 	st_commit_enter(l);
 	rk_list_init(&h->checkpoint.in);
 	h->epochs_safe = INT64_MAX;
-	h->unsynced_ms = h->contiguous = -1;
+	h->unsynced_ms = -1;
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		h->stray[i] = -1;
 }
@@ -47,7 +46,7 @@ st_log_warm(struct st_log *l)
 	rk_assert(l->magic == ST_LOG_MAGIC);
 	if (l->hot != NULL)
 		return RK_OK;
-	if (l->broken || !st_seglist_may_load(l))
+	if (l->broken || !st_check_may_load(l))
 		return RK_KAFKA_STORAGE_ERROR;
 	st_log_make_hot(l);
 	l->hot->settled = true;
@@ -86,7 +85,7 @@ st_log_cool(struct st_log *l)
 		return false;
 	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
 	st_resume_settled(l);
-	st_seglist_record(l);
+	st_account_record(l);
 	l->bytes = st_log_bytes(l);
 	l->cooled = true;
 	if (h->producers != NULL)

@@ -4,7 +4,6 @@
 #include "base/direct/tail.h"
 #include "base/limits/limit.h"
 #include "protocol/batch.h"
-#include "storage/dir/seglist_in.h"
 
 enum { TXN_EACH = 34, TXN_MAX = 64 << 20, MODIFIED_SLACK_MS = 1000 };
 
@@ -238,6 +237,7 @@ make_indexes(struct st_log *l, struct st_segment *s)
 	    "%s/%s-%" PRId32 ": the indexes of segment %020" PRId64 " are missing or corrupt. Rebuilding them from "
 	    "%" PRIu32 " bytes of records.", l->dir->path, l->entry->topic, l->entry->partition, s->base, s->bytes);
 	s->rebuilt = true;
+	l->hot->listed_below = rk_min(l->hot->listed_below, s->base);
 	st_resume_distrust(l, s);
 	st_index_close(&s->offsets);
 	st_index_close(&s->times);
@@ -387,6 +387,10 @@ st_segment_confirm_times(struct st_log *l, struct st_segment *s)
 	    && (err = st_segment_check_time(l, s, s->max_last, s->max_ms)) == RK_OK)
 		err = check_last_time(l, s);
 	s->ms_confirmed = err == RK_OK;
+	if (err == RK_OK && st_log_env(l)->haste == NULL)
+		st_account_segment(l, s);
+	else
+		l->hot->listed_below = rk_min(l->hot->listed_below, s->base);
 	return err;
 }
 
@@ -653,6 +657,7 @@ st_segment_cut(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t off
 	rk_assert(pos <= s->bytes && offset >= s->base);
 	st_damage_cancel_scrub(l, s->base, s->base);
 	st_log_forget_checks(l);
+	s->ms_confirmed = false;
 	st_damage_clear(l, s->base, pos, UINT32_MAX);
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)
@@ -724,7 +729,7 @@ st_segment_aborted(struct st_log *l, struct st_segment *s, struct rk_arena *a,
 	if (!st_segment_path(l, s->base, ".txnindex", path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, a, &text);
-	if ((err == RK_OK || err == RK_NOT_FOUND) && !st_seglist_aborts_match(l, s->base, err == RK_OK ? text : RK_STR_NULL))
+	if ((err == RK_OK || err == RK_NOT_FOUND) && !st_check_aborts_match(l, s->base, err == RK_OK ? text : RK_STR_NULL))
 		return RK_KAFKA_STORAGE_ERROR;
 	s->txn_none = err == RK_NOT_FOUND;
 	if (err != RK_OK)

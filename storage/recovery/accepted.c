@@ -1,14 +1,15 @@
-/* accepted.c - ends the recovery of an incomplete log (seglist.h) that continues with the records that are left.
+/* accepted.c - ends the recovery of an incomplete log (check.h) that continues with the records that are left.
  *
- * Aborted transactions are rebuilt from the records. The segment list changes last, so a start after a crash repeats
+ * Aborted transactions are rebuilt from the records. The manifest changes last, so a start after a crash repeats
  * every step. */
-#include "storage/dir/seglist_in.h"
+#include "storage/log/log_in.h"
+#include "base/mem.h"
 
 static enum rk_err
-rebuild_aborts(struct st_log *l, struct st_expected_segment *first)
+rebuild_aborts(struct st_log *l, const st_listed *first)
 {
-	first->aborts_len = UINT32_MAX; /* no partly rebuilt file can match */
-	enum rk_err err = st_seglist_write(l->dir);
+	st_account_list(l->dir, l->entry, first->base)->aborts_len = UINT32_MAX; /* no partly rebuilt file can match */
+	enum rk_err err = st_manifest_commit(l->dir);
 
 	st_log_unsettle(l);
 	for (uint32_t i = st_log_floor(l, first->base); err == RK_OK && i < l->hot->count; i++)
@@ -21,7 +22,7 @@ rebuild_aborts(struct st_log *l, struct st_expected_segment *first)
 enum rk_err
 st_accepted_finish(struct st_log *l)
 {
-	struct st_expected *x = l->entry->expected;
+	struct st_listing *x = &l->entry->listed;
 	uint32_t i = 0;
 
 	while (i < x->count && !(x->at[i].lacks_aborts && l->hot->seg[st_log_floor(l, x->at[i].base)].base == x->at[i].base))
@@ -32,7 +33,10 @@ st_accepted_finish(struct st_log *l)
 		err = st_log_sync_wait(l);
 	if (err != RK_OK)
 		return err;
-	st_seglist_forget(l->dir, l->entry);
-	st_seglist_record(l);
-	return st_seglist_settle(l->dir);
+	rk_mem_put(x->at);
+	*x = (struct st_listing){0};
+	l->hot->listed_below = 0;
+	st_manifest_retract(l->dir, l->entry);
+	st_account_record(l);
+	return st_manifest_settle(l->dir);
 }

@@ -7,7 +7,6 @@
 #include "storage/integrity/aside.h"
 #include "base/direct/tail.h"
 #include "base/logging/rare.h"
-#include "storage/dir/seglist_in.h"
 
 /* Sets aside what was not torn but damaged: the segment's tail, and the segments behind it. */
 static enum rk_err
@@ -121,11 +120,15 @@ st_recovery_truncate(struct st_check *c, uint32_t at, uint32_t pos, enum rk_err 
 		declare_loss(l, v.cause);
 	if (err == RK_OK && v.outcome == ST_LOST)
 		err = save_journaled(c, s, pos);
-	if (err == RK_OK)
-		err = st_seglist_cut(l, l->end);
 	if (err != RK_OK)
 		return err;
-	st_log_cut_begins(l);
+	/* Thousands of logs can be torn, so the state of the directory stands for a truncation within the last segment. */
+	l->hot->cutting = true;
+	if (at + 1 < l->hot->count || !l->dir->manifest->state.recovering)
+		st_log_cut_begins(l);
+	st_account_cut(l, l->end);
+	if ((err = st_manifest_settle(l->dir)) != RK_OK)
+		return err;
 	if (v.set_aside)
 		err = keep(c, at, pos, intact_pos);
 	if (err != RK_OK)

@@ -118,7 +118,7 @@ truncation_is_torn(const struct tear *t)
 static bool
 ends_in_preallocation(const struct tear *t)
 {
-	return (t->log->hot->preallocated || t->segment->bytes == t->log->rules->segment_bytes)
+	return (t->log->entry->preallocated || t->segment->bytes == t->log->rules->segment_bytes)
 	    && st_segment_only_zeros(t->segment, (uint32_t)batch_end(t) - BLANK);
 }
 

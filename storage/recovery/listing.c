@@ -8,7 +8,6 @@
 #include "base/direct/tail.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
-#include "storage/dir/seglist_in.h"
 #include "storage/integrity/aside.h"
 #include "storage/integrity/rebuild.h"
 
@@ -66,15 +65,10 @@ listed(void *arg, const char *name, bool is_dir)
 		push(&x->index_swap, &x->index_swaps, &x->index_swap_cap, base);
 	} else if (strcmp(kind, ".log") == 0) {
 		push(&x->base, &x->count, &x->cap, base);
-	} else if (strcmp(kind, ST_CUTTING_SUFFIX) == 0) {
-		x->log->hot->cutting = true;
-	} else if (strcmp(kind, ST_PREALLOCATED_SUFFIX) == 0) {
-		x->log->hot->preallocated = true;
 	} else {
 		if (ends(name, "index") || ends(name, ST_TAG_SUFFIX))
 			x->companion = rk_max(x->companion, base);
 		st_tags_listed(x->tags, base, kind);
-		st_gaps_listed(x->log, base, kind);
 	}
 }
 
@@ -221,9 +215,10 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
 		if (x->base[i] > base && x->base[i] < end)
-			st_seglist_drop(l, x->base[i]);
+			st_account_drop(l, x->base[i]);
+	st_account_drop(l, base);
 	if (err == RK_OK)
-		err = st_seglist_retract(l, base);
+		err = st_manifest_settle(l->dir);
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
 		if (x->base[i] == base || (x->base[i] > base && x->base[i] < end))
 			err = rename_all(l, x->base[i], "", ".deleted", false);
@@ -368,11 +363,11 @@ trim(struct st_log *l, struct st_segment *s)
 static enum rk_err
 allow_missing(struct st_log *l)
 {
-	const struct st_expected *x = l->entry->expected;
+	const struct st_listing *x = &l->entry->listed;
 	enum rk_err err = RK_OK;
 
 	st_resume_cut(l->dir, l->entry, 0);
-	for (const struct st_expected_segment *lost = x->at; err == RK_OK && lost < x->at + x->count; lost++) {
+	for (const st_listed *lost = x->at; err == RK_OK && lost < x->at + x->count; lost++) {
 		struct st_segment *s = &l->hot->seg[st_log_floor(l, lost->base)], gone;
 		if (!lost->lacks_records || lost->base >= st_log_active(l)->base) /* recovery handles the log's end */
 			continue;
@@ -381,7 +376,7 @@ allow_missing(struct st_log *l)
 		if (err == RK_OK && s->base == lost->base && (err = trim(l, s)) == RK_OK)
 			err = rk_file_sync_wait(s->log);
 		if (err == RK_OK && s->base <= lost->base)
-			err = st_gaps_allow(l, s[1].base);
+			st_gaps_allow(l, s[1].base);
 	}
 	return err;
 }
@@ -395,7 +390,7 @@ set_aside_restored(struct st_log *l, struct listing *x)
 	uint32_t count = 0;
 	enum rk_err err = RK_OK;
 
-	for (uint32_t i = 0; i + 1 < x->count && st_seglist_begins_after(l, x->base[i]); i++) {
+	for (uint32_t i = 0; i + 1 < x->count && st_log_listed_after(l, x->base[i]); i++) {
 		int64_t end, next = st_entry_first_base(l->entry, x->base[i + 1]); /* a missing listed file is no such hole */
 		if (st_gaps_allowed(l, next) || st_entry_is_incomplete(l->entry))
 			continue;
@@ -427,7 +422,9 @@ complete_rebuild(struct st_check *c, struct listing *x)
 		return st_rebuild_remove_marker(l, x->rebuild.start, x->rebuild.end);
 	l->start = l->hot->rebuilt_start = x->rebuild.start;
 	l->hot->rebuilt = true;
-	enum rk_err err = st_log_restart_begins(l);
+	st_log_cut_begins(l);
+	st_account_cut(l, 0);
+	enum rk_err err = st_manifest_settle(l->dir);
 	if (err == RK_OK)
 		err = st_rebuild_recover(l, x->rebuild.end);
 	return err == RK_OK ? list(x) : err;
@@ -455,7 +452,7 @@ st_recovery_list(struct st_check *c)
 	forget(&x);
 	if (err == RK_OK && l->hot->count == 0)
 		err = st_log_grow(l, base);
-	if (err == RK_OK && st_entry_gives_up(l->entry))
+	if (err == RK_OK && l->entry->listed.giving_up)
 		err = allow_missing(l);
 	rk_assert(err != RK_OK || l->hot->count > 0);
 	return err;

@@ -13,7 +13,6 @@
 #include "storage/recovery/steps.h"
 #include "base/direct/tail.h"
 #include "base/mem.h"
-#include "storage/dir/seglist_in.h"
 
 /* The first count segments are taken as they are, but for zeros between their last batch and the next segment. */
 static enum rk_err
@@ -43,12 +42,12 @@ refuse_old_format(struct st_log *l)
 	return RK_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 }
 
-/* The file has the size and the end offset that the segment list gives it, so its bytes were damaged where they are. */
+/* The file has the size and the end offset that the manifest gives it, so its bytes were damaged where they are. */
 static bool
 is_as_listed(const struct st_log *l, const struct st_segment *s, int64_t end)
 {
-	const struct st_expected *x = l->entry->expected;
-	const struct st_expected_segment *last = x == NULL || x->count == 0 ? NULL : &x->at[x->count - 1];
+	const struct st_listing *x = &l->entry->listed;
+	const st_listed *last = x->count == 0 ? NULL : &x->at[x->count - 1];
 
 	return last != NULL && !st_entry_is_incomplete(l->entry) && last->base == s->base && last->bytes == s->bytes
 	    && last->end == end;
@@ -169,7 +168,7 @@ check_all(struct st_check *c)
 	/* Begun, and given up for want of space: the one before it went on. */
 	for (uint32_t i = l->hot->count; err == RK_OK && i-- > 1;)
 		if (l->hot->seg[i].bytes == 0 && l->hot->seg[i].base < l->end
-		    && !st_seglist_lacks(l, l->hot->seg[i].base, l->hot->seg[i].base))
+		    && !st_check_lacks(l, l->hot->seg[i].base, l->hot->seg[i].base))
 			err = st_log_drop_segment(l, i);
 	if (err == RK_OK)
 		err = st_recovery_check_end(c);
@@ -219,7 +218,8 @@ scan_folder(struct st_check *c, bool verify)
 	struct st_epochs had = {0};
 	enum rk_err err = st_recovery_list(c);
 
-	c->cut = c->interrupted = l->hot->cutting;
+	c->interrupted = l->entry->truncating;
+	c->cut = l->hot->cutting = c->interrupted || (verify && l->dir->interrupted);
 	if (err == RK_OK) {
 		int64_t first = l->hot->seg[0].base;
 		if (st_entry_is_incomplete(l->entry))
@@ -232,14 +232,14 @@ scan_folder(struct st_check *c, bool verify)
 	if (err == RK_OK)
 		err = verify ? check_all(c) : believe(l, c->recovery_point);
 	if (err == RK_OK && verify)
-		err = st_seglist_cut(l, l->end);
+		st_account_cut(l, l->end);
 	if (err == RK_OK && verify && l->end < c->recovery_point)
 		err = drop_derived(c);
 	if (err == RK_OK && verify && l->hot->cutting)
 		err = rewrite_last_block(st_log_active(l));
-	if (err == RK_OK)
-		err = st_gaps_lower(l);
 	if (err == RK_OK) {
+		st_gaps_lower(l);
+		st_account_take_times(l);
 		l->start = rk_min(l->start, l->end);
 		st_epochs_cut_end(&l->hot->epochs, l->end);
 		st_epochs_cut_start(&l->hot->epochs, l->start);

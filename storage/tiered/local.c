@@ -50,7 +50,7 @@ st_log_lost_end(struct st_log *l, int64_t offset)
 	enum rk_err err;
 
 	rk_assert(s != st_log_active(l));
-	return l->hot->contiguous >= 0 && !st_gaps_allowed(l, s[1].base) && s[1].base - s->base <= INT32_MAX
+	return l->entry->gaps_end >= 0 && !st_gaps_allowed(l, s[1].base) && s[1].base - s->base <= INT32_MAX
 	    && (err = st_segment_find(l, s, s[1].base - 1, &pos, &len)) != RK_OK && err != RK_CORRUPT_MESSAGE;
 }
 

@@ -396,6 +396,17 @@ pass(int64_t ms)
 	settle();
 }
 
+void
+remove_manifest(const char *dir)
+{
+	char path[PATH_MAX];
+
+	for (int i = 0; i < ST_COPIES; i++) {
+		snprintf(path, sizeof path, "%s/rookery-manifest.%d", dir, i);
+		ck_assert_int_eq(unlink(path), 0);
+	}
+}
+
 bool
 is_there(const char *name)
 {

@@ -4,6 +4,7 @@
 #define CORE_HELP_H
 #include "protocol/batch.h"
 #include "src/core/inside.h"
+#include "storage/log/log_in.h"
 #include "tests/posix_world.h"
 #include "tests/meta/meta_help.h"
 
@@ -50,6 +51,7 @@ struct rk_str batch_from(int64_t producer, int16_t epoch, int32_t seq);
 struct core_append put(struct core_partition *, struct rk_str batch);
 void settle(void);               /* the round ends: syncs asked for, answered, readers woken */
 void pass(int64_t ms);           /* time */
+void remove_manifest(const char *dir); /* both copies, so the next start imports the directory */
 bool is_there(const char *name); /* in the log directory */
 /* The whole of a test's main: each of the claims with a broker of its own, and a minute. */
 int broker_claims(const char *name, const TTest *const *claim, size_t count, void (*begin)(void), void (*end)(void));

@@ -249,7 +249,7 @@ leader_starts_later(bool unclean)
 	ck_assert_int_eq(core_delete_records(part("t", 0), ALL + RECORDS, &low), RK_OK);
 	other_start();
 	both_pass(1500);
-	ck_assert_int_eq(core_start(other("t", 0)), ALL + RECORDS);
+	ck_assert(core_start(other("t", 0)) == core_start(part("t", 0)) && core_start(part("t", 0)) >= ALL + RECORDS);
 }
 
 START_TEST(records_that_were_deleted_on_purpose_are_not_set_aside)

@@ -198,6 +198,7 @@ START_TEST(a_step_may_take_longer_than_the_backoff)
 	broker_stop();
 	snprintf(path, sizeof path, "%s/replication-offset-checkpoint", b.path);
 	ck_assert_int_eq(remove(path), 0);
+	remove_manifest(b.path);
 	broker_start();
 	p = part("t", 0);
 	ck_assert_ptr_null(p->log);

@@ -52,6 +52,8 @@ START_TEST(an_append_is_acknowledged_when_it_is_on_stable_storage)
 	ck_assert_uint_eq(wakes, 0);
 	ck_assert_int_eq(p->high, 0);
 	posix_pump(&b.w);
+	ck_assert_uint_eq(wakes, 0); /* the manifest does not list the segment yet */
+	settle();
 	ck_assert_uint_eq(wakes, 1);
 	ck_assert_int_eq(told, RK_OK);
 	ck_assert_int_eq(p->high, 3);
@@ -336,7 +338,7 @@ START_TEST(a_deletion_that_finds_no_room_says_so)
 	ck_assert_int_eq(rk_path_remove(&b.w.env, reserve), RK_OK); /* somebody was quicker */
 	b.w.fail_write_after = 0;
 	b.w.fail_with = RK_NO_SPACE;
-	b.w.fail_on = "log-start-offset";
+	b.w.fail_on = "rookery-manifest";
 	settle();
 	ck_assert_uint_eq(lows, 1);
 	ck_assert_int_eq(low_err, RK_KAFKA_STORAGE_ERROR);

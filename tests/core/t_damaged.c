@@ -39,6 +39,7 @@ begin(void)
 	world.boot = boot;
 	b.w.env.world = &world;
 	boot_id = "first";
+	st_pledge_open(b.dir);
 	ck_assert_int_eq(st_pledge_give(b.dir, none, process, false), RK_OK);
 	topic_is("t", 1, 1);
 }
@@ -64,10 +65,16 @@ fill(void)
 static void
 checkpoint_high_watermark(void)
 {
-	struct st_points *p = st_points_begin(b.dir, ST_HIGH_WATERMARK);
+	st_dir_set_high(b.dir, rk_lit("t"), 0, st_log_end(part("t", 0)->log));
+	ck_assert_int_eq(st_manifest_commit(b.dir), RK_OK);
+}
 
-	st_points_add(p, rk_lit("t"), 0, st_log_end(part("t", 0)->log));
-	ck_assert_int_eq(st_points_end(p), RK_OK);
+/* So that only the other evidence is left, as in a directory from Kafka. */
+static void
+unlist_segments(void)
+{
+	st_account_cut(part("t", 0)->log, 0);
+	ck_assert_int_eq(st_manifest_commit(b.dir), RK_OK);
 }
 
 /* Clears the bits of keep that are 0, and then flips those of flip. */
@@ -99,6 +106,7 @@ static const struct {
 static void
 inflict(enum damage damage)
 {
+	unlist_segments();
 	if (damage == ZERO_BLOCK)
 		change_bytes(PAGE, PAGE, 0, 0);
 	else if (damage == ZERO_TAIL)
@@ -148,6 +156,7 @@ START_TEST(a_missing_last_segment_is_a_loss)
 	config_is("t", "internal.segment.bytes", "1000000");
 	append_batches(_i == 0 ? 1 : 5 * BATCHES);
 	settle();
+	unlist_segments();
 	ck_assert_int_eq(unlink(path_of(_i == 0 ? SEGMENT : "t-0/00000000000000000010.log")), 0);
 	broker_crash();
 	ck_assert(st_pledge_broken(b.dir));
@@ -169,9 +178,10 @@ START_TEST(retention_does_not_hide_a_missing_last_segment)
 	config_is("t", "internal.segment.bytes", "1000000");
 	append_batches(5 * BATCHES);
 	settle();
+	unlist_segments();
 	snprintf(name, sizeof name, "t-0/%020d.log", 2 * RECORDS);
 	ck_assert_int_eq(unlink(path_of(name)), 0);
-	ck_assert_int_ne(access(path_of("t-0/00000000000000000000.truncating"), F_OK), 0);
+	ck_assert(!part("t", 0)->log->entry->truncating);
 	broker_crash();
 	ck_assert(st_pledge_broken(b.dir));
 }
@@ -222,12 +232,12 @@ START_TEST(a_kill_while_segments_are_set_aside_is_no_loss)
 }
 END_TEST
 
-START_TEST(a_corrupt_checkpoint_is_a_loss)
+START_TEST(a_corrupt_checkpoint_is_no_loss)
 {
 	fill();
 	ck_assert_int_eq(rk_env_spill(&b.w.env, path_of("replication-offset-checkpoint"), "0\n1\nt", 5), RK_OK);
 	broker_crash();
-	ck_assert(st_pledge_broken(b.dir));
+	ck_assert(!st_pledge_broken(b.dir) && core_end(part("t", 0)) == BATCHES * RECORDS);
 }
 END_TEST
 
@@ -332,21 +342,19 @@ static enum rk_err (*real_open)(struct rk_env *, const char *path, enum rk_open,
 static enum rk_err
 open_without_room_for_ids(struct rk_env *env, const char *path, enum rk_open how, struct rk_file **f)
 {
-	bool names_topic = strstr(path, ".rookery-log.") != NULL || strstr(path, "partition.metadata") != NULL;
+	bool names_topic = strstr(path, "partition.metadata") != NULL;
 
 	return how == RK_OPEN_CREATE && names_topic && access(path, F_OK) != 0 ? RK_NO_SPACE : real_open(env, path, how, f);
 }
 
-START_TEST(a_placed_folder_is_offline_until_its_topic_can_be_recorded)
+START_TEST(the_manifest_identifies_a_placed_folder_on_a_full_disk)
 {
 	stop_and_place_folder();
 	real_open = world.file_open;
 	world.file_open = open_without_room_for_ids;
 	broker_start();
-	ck_assert(core_offline(part("rescue", 0)));
-	broker_stop();
-	world.file_open = real_open;
-	broker_start();
+	ck_assert_int_eq(core_end(part("rescue", 0)), BATCHES * RECORDS);
+	broker_crash();
 	ck_assert_int_eq(core_end(part("rescue", 0)), BATCHES * RECORDS);
 }
 END_TEST
@@ -399,14 +407,14 @@ main(void)
 	tcase_add_test(c, retention_does_not_hide_a_missing_last_segment);
 	tcase_add_test(c, several_missing_segments_are_reported_once);
 	tcase_add_test(c, a_kill_while_segments_are_set_aside_is_no_loss);
-	tcase_add_test(c, a_corrupt_checkpoint_is_a_loss);
+	tcase_add_test(c, a_corrupt_checkpoint_is_no_loss);
 	tcase_add_test(c, a_kill_may_end_a_write_in_preallocated_space);
 	tcase_add_test(c, a_power_failure_counts_until_the_logs_are_recovered);
 	tcase_add_test(c, the_checkpoint_has_no_high_watermark_above_the_durable_offset);
 	tcase_add_test(c, a_truncation_below_the_high_watermark_is_no_loss);
 	tcase_add_loop_test(c, a_recreated_topic_does_not_adopt_a_folder_without_a_topic_id, 0, 2);
 	tcase_add_test(c, a_folder_that_is_placed_after_a_clean_stop_is_adopted);
-	tcase_add_test(c, a_placed_folder_is_offline_until_its_topic_can_be_recorded);
+	tcase_add_test(c, the_manifest_identifies_a_placed_folder_on_a_full_disk);
 	tcase_add_test(c, a_clean_stop_does_not_vouch_for_the_folder_of_an_earlier_topic);
 	tcase_add_test(c, the_inventory_identifies_a_folder_without_a_topic_id);
 	tcase_add_test(c, another_topic_id_in_a_listed_folder_is_a_loss);

@@ -706,7 +706,7 @@ START_TEST(a_failed_checkpoint_after_a_skip_takes_the_follower_offline)
 	settle();
 	ck_assert_int_eq(core_delete_records(part("t", 0), 5, &low), RK_OK);
 	p->topic->rules.tiered = true; /* such a log saves its start at once */
-	o.w.fail_on = "log-start-offset-checkpoint";
+	o.w.fail_on = "rookery-manifest";
 	o.w.fail_with = RK_KAFKA_STORAGE_ERROR;
 	o.w.fail_write_after = 0;
 	flow();
@@ -821,8 +821,7 @@ crash_before_start_checkpoint(void)
 	both_pass(1500); /* its first segment begins at 5 */
 	snprintf(path, sizeof path, "%s/log-start-offset-checkpoint", o.path);
 	ck_assert(unlink(path) == 0 || errno == ENOENT);
-	snprintf(path, sizeof path, "%s/rookery-segments", o.path);
-	ck_assert_int_eq(remove(path), 0);
+	remove_manifest(o.path);
 	other_crash();
 	ck_assert_int_eq(core_start(other("t", 0)), 5);
 	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 0);
@@ -1121,8 +1120,7 @@ START_TEST(a_folder_that_cannot_be_listed_stops_no_source)
 	other_stop();
 	snprintf(path, sizeof path, "%s/log-start-offset-checkpoint", o.path);
 	ck_assert_int_eq(remove(path), 0);
-	snprintf(path, sizeof path, "%s/rookery-segments", o.path);
-	ck_assert_int_eq(remove(path), 0);
+	remove_manifest(o.path);
 	o.w.fail_list = "u-1";
 	other_start();
 	flow();

@@ -3,11 +3,10 @@
  * The log t-0 has SEGMENTS segments of RECORDS offsets, each with an aborted transaction. */
 #include <glob.h>
 #include <sys/stat.h>
-#include <utime.h>
 #include "src/core/partition/offsets.h"
 #include "src/core/replica/apply.h"
 #include "src/core/replication/log_report.h"
-#include "storage/dir/seglist_in.h"
+#include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "tests/core/core_help.h"
 
@@ -209,7 +208,6 @@ END_TEST
 
 START_TEST(aborts_on_both_sides_of_the_recovery_point_are_checked)
 {
-	static const char checkpoint[] = "0\n1\nt 0 50\n";
 	struct st_aborted *aborted;
 	uint32_t count;
 
@@ -218,9 +216,9 @@ START_TEST(aborts_on_both_sides_of_the_recovery_point_are_checked)
 	ck_assert_int_eq(produce(1), RK_OK);
 	go_down(false);
 	broker_start();
+	st_dir_lower(b.dir, st_dir_entry(b.dir, rk_lit("t"), 0, false), END);
+	ck_assert_int_eq(st_manifest_commit(b.dir), RK_OK);
 	go_down(true);
-	ck_assert_int_eq(
-	    rk_env_spill(&b.w.env, path_of("recovery-point-offset-checkpoint"), checkpoint, sizeof checkpoint - 1), RK_OK);
 	ck_assert_int_eq(unlink(segment(END - RECORDS, ".txnindex")), 0);
 	broker_start();
 	ck_assert_int_eq(st_log_aborted(t0()->log, 0, END + 3, &b.arena, &aborted, &count), RK_OK);
@@ -276,36 +274,141 @@ remove_segment(int base)
 	remove_all(segment(base, ".*") + strlen(b.path) + 1);
 }
 
-/* Without a checksum, as other software writes a checkpoint. */
 static void
 write_file(const char *name, const char *text)
 {
 	ck_assert_int_eq(rk_env_spill(&b.w.env, path_of(name), text, (uint32_t)strlen(text)), RK_OK);
 }
 
-/* As before an upgrade. */
-static void
-remove_list_and_seal(void)
+static const char *
+copy_path(int copy)
 {
-	remove_all("rookery-segments");
-	remove_all(ST_SEAL_PREFIX "*");
+	return path_of(copy == 0 ? "rookery-manifest.0" : "rookery-manifest.1");
 }
 
-START_TEST(the_marker_or_the_seal_is_enough)
+static void
+save_copy(const char *from, const char *to)
 {
+	struct rk_str bytes;
+
+	ck_assert_int_eq(rk_env_slurp(&b.w.env, from, &b.arena, &bytes), RK_OK);
+	ck_assert_int_eq(rk_env_spill(&b.w.env, to, bytes.at, (uint32_t)bytes.len), RK_OK);
+}
+
+enum { REMOVED, EMPTIED, SHORTENED, FLIPPED, FLIPPED_LAST, OLDER, FOREIGN, ACCIDENTS };
+
+static void
+spoil_copy(int copy, int accident, uint32_t end)
+{
+	struct st_meta meta = {.directory_id = {{77}}};
+	struct st_dir_opened opened;
+	struct st_dir *d;
+
+	if (accident == REMOVED) {
+		ck_assert_int_eq(unlink(copy_path(copy)), 0);
+	} else if (accident == EMPTIED || accident == SHORTENED) {
+		ck_assert_int_eq(truncate(copy_path(copy), accident == EMPTIED ? 0 : end - 1), 0);
+	} else if (accident == FLIPPED || accident == FLIPPED_LAST) {
+		flip(copy_path(copy), accident == FLIPPED ? 40 : (long)end - 1);
+	} else if (accident == OLDER) {
+		save_copy(path_of("older"), copy_path(copy));
+	} else {
+		ck_assert(mkdir(path_of("x"), 0700) == 0 && st_dir_open(&b.w.env, path_of("x"), &meta, &d, &opened) == RK_OK);
+		for (int i = 0; i < 100; i++)
+			ck_assert_int_eq(st_pledge_give(d, meta.directory_id, meta.directory_id, false), RK_OK);
+		st_dir_free(d);
+		save_copy(path_of("x/rookery-manifest.0"), copy_path(copy));
+	}
+}
+
+START_TEST(no_accident_to_one_copy_loses_an_edit)
+{
+	save_copy(copy_path(0), path_of("older"));
+	ck_assert(core_raise_start(t0(), 3, CORE_KEEP_SEGMENTS));
+	settle();
+	uint32_t end = b.dir->manifest->end;
+	go_down(_i / ACCIDENTS / ST_COPIES == 1);
+	remove_segment(RECORDS);
+	spoil_copy(_i / ACCIDENTS % ST_COPIES, _i % ACCIDENTS, end);
+	for (int starts = 0; starts < 2; starts++) {
+		broker_start();
+		ck_assert(core_incomplete(t0()) && core_start(t0()) == 3);
+		go_down(true);
+		ck_assert_int_eq(unlink(copy_path(1 - _i / ACCIDENTS % ST_COPIES)), 0); /* the start has repaired the other */
+	}
+	broker_start();
+}
+END_TEST
+
+START_TEST(no_accident_to_one_of_kafkas_files_counts)
+{
+	static const char *const name[] = {".kafka_cleanshutdown", "recovery-point-offset-checkpoint",
+	    "replication-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint"};
+
 	broker_stop();
 	remove_segment(RECORDS);
-	remove_all(_i == 0 ? ST_SEAL_PREFIX "*" : ".kafka_cleanshutdown");
-	if (_i == 2)
-		write_file(".kafka_cleanshutdown", "");
+	if (_i % 2 == 0)
+		remove_all(name[_i / 2]);
+	else
+		write_file(name[_i / 2], "0\n1\nt 0 45\n");
+	broker_start();
+	ck_assert(core_incomplete(t0()) && core_start(t0()) == 0 && core_end(t0()) == END);
+}
+END_TEST
+
+/* The crash comes before any timer. */
+START_TEST(a_segment_is_listed_before_its_first_record_is_acknowledged)
+{
+	st_log_roll_active(t0()->log);
+	if (_i == 1) /* it is synced while it is empty */
+		settle();
+	struct core_append a = put(t0(), batch_of(1, b.w.wall_ms));
+	while (!core_acked(t0(), &a)) {
+		core_flush(b.core);
+		(void)posix_pump_some(&b.w, 1);
+	}
+	go_down(true);
+	remove_segment(END);
 	broker_start();
 	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
-START_TEST(a_loss_is_noticed_without_the_list)
+START_TEST(a_lookup_by_time_reads_only_the_segment_that_it_finds)
 {
-	bool crash = _i >= 3, keeps_indexes = _i % 5 > 0;
+	struct st_log *log;
+	struct st_stamp found;
+
+	b.w.wall_ms += 1000;
+	ck_assert_int_eq(produce(1), RK_OK);
+	go_down(_i == 1);
+	for (int base = 0; base < END - RECORDS; base += RECORDS)
+		ck_assert_int_eq(unlink(segment(base, ".timeindex")), 0); /* reading one would create it again */
+	broker_start();
+	ck_assert(core_open(t0(), &log) == RK_OK && st_log_find_time(log, b.w.wall_ms, INT64_MAX, &found) == RK_OK);
+	ck_assert_int_eq(found.offset, END);
+	core_apply_retention(t0());
+	ck_assert_int_ne(access(segment(0, ".timeindex"), F_OK), 0);
+	ck_assert_int_ne(access(segment(RECORDS, ".timeindex"), F_OK), 0);
+}
+END_TEST
+
+START_TEST(an_edit_costs_what_has_changed)
+{
+	for (int i = 0; i < 300; i++) {
+		uint64_t edits = b.dir->manifest->edits;
+		st_log_roll_active(t0()->log);
+		ck_assert(produce(1) == RK_OK && core_raise_start(t0(), _i * i, CORE_DELETE_SEGMENTS) == (_i * i > 0));
+		settle();
+		const struct st_dir_manifest *m = b.dir->manifest;
+		ck_assert(m->edits > edits && (m->edit.pos == 0 || m->end - m->edit.pos < 500));
+	}
+}
+END_TEST
+
+START_TEST(a_loss_is_noticed_without_the_manifest)
+{
+	bool crash = _i >= 3, keeps_indexes = _i > 0;
 	int base = _i == 2 || _i == 4 ? RECORDS : 0;
 
 	go_down(crash);
@@ -314,7 +417,7 @@ START_TEST(a_loss_is_noticed_without_the_list)
 			ck_assert_int_eq(unlink(segment(i, ".log")), 0);
 		else
 			remove_segment(i);
-	remove_all("rookery-segments");
+	remove_manifest(b.path);
 	for (int i = 0; i < 2; i++) {
 		broker_start();
 		ck_assert(core_incomplete(t0()));
@@ -330,26 +433,11 @@ START_TEST(a_loss_is_noticed_without_the_list)
 }
 END_TEST
 
-/* A broker loads its logs only when it has reached the controller. */
-START_TEST(a_corrupt_list_counts_until_the_logs_are_loaded)
-{
-	struct st_meta meta = {.directory_id = st_dir_id(b.dir)};
-
-	broker_stop();
-	remove_segment(0);
-	flip(path_of("rookery-segments"), 40);
-	ck_assert_int_eq(st_dir_open(&b.w.env, b.path, &meta, &b.dir, &b.how), RK_OK);
-	st_dir_free(b.dir);
-	broker_start();
-	ck_assert(core_incomplete(t0()));
-}
-END_TEST
-
 START_TEST(an_unlisted_file_that_is_put_back_ends_the_alarm)
 {
 	ck_assert_int_eq(st_log_set_start(t0()->log, 3), RK_OK);
 	broker_stop();
-	remove_list_and_seal();
+	remove_manifest(b.path);
 	ck_assert_int_eq(rename(segment(0, ".log"), path_of("saved")), 0);
 	broker_start();
 	ck_assert(core_incomplete(t0()));
@@ -361,11 +449,12 @@ START_TEST(an_unlisted_file_that_is_put_back_ends_the_alarm)
 }
 END_TEST
 
-START_TEST(a_lost_end_is_reported_at_startup_without_the_list)
+START_TEST(a_lost_end_is_reported_at_startup_if_both_copies_are_damaged)
 {
 	broker_stop();
 	remove_segment(END - RECORDS);
-	remove_all("rookery-segments");
+	for (int copy = 0; copy < ST_COPIES; copy++)
+		spoil_copy(copy, FLIPPED, 0);
 	broker_start();
 	ck_assert(st_pledge_broken(b.dir));
 }
@@ -374,9 +463,8 @@ END_TEST
 START_TEST(a_log_is_listed_before_its_first_use)
 {
 	broker_stop();
-	remove_list_and_seal();
+	remove_manifest(b.path);
 	broker_start();
-	pass(1000);
 	ck_assert(t0()->log == NULL || t0()->log->hot == NULL);
 	go_down(true);
 	remove_segment(RECORDS);
@@ -385,26 +473,18 @@ START_TEST(a_log_is_listed_before_its_first_use)
 }
 END_TEST
 
-START_TEST(a_running_broker_restores_the_list)
+START_TEST(a_running_broker_restores_the_manifest)
 {
-	const char *pattern = _i == 0 ? "rookery-segments" : ST_SEAL_PREFIX "*";
-
 	for (int i = 0; i < 20; i++)
 		pass(60000);
-	remove_all(pattern);
+	remove_all(_i == 0 ? "rookery-manifest.0" : _i == 1 ? "rookery-manifest.1" : "rookery-manifest.*");
 	for (int i = 0; i < 10; i++)
 		pass(60000);
-	ck_assert_ptr_nonnull(find(pattern));
-}
-END_TEST
-
-START_TEST(the_seal_is_as_new_as_the_list)
-{
-	struct stat st;
-
-	ck_assert_int_eq(utime(find(ST_SEAL_PREFIX "*"), &(struct utimbuf){0}), 0);
-	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
-	ck_assert(stat(find(ST_SEAL_PREFIX "*"), &st) == 0 && st.st_mtime > 0);
+	go_down(true);
+	remove_segment(RECORDS);
+	ck_assert_int_eq(unlink(copy_path(_i == 0)), 0);
+	broker_start();
+	ck_assert(core_incomplete(t0()));
 }
 END_TEST
 
@@ -415,7 +495,7 @@ enum { NO_START, LATE_CHECKPOINT, INTERRUPTED_DELETION, OLD_ORPHAN, ORPHAN_INSID
 START_TEST(what_other_software_leaves_is_no_loss)
 {
 	go_down(_i == LATE_CHECKPOINT || _i == INTERRUPTED_DELETION);
-	remove_list_and_seal();
+	remove_manifest(b.path);
 	if (_i == NO_START || _i == LATE_CHECKPOINT)
 		remove_segment(0);
 	if (_i == NO_START || _i == OLD_ORPHAN)
@@ -441,7 +521,7 @@ delete_records(void)
 	core_apply_retention(t0());
 }
 
-START_TEST(a_deleted_segment_stays_until_the_seglist_is_written)
+START_TEST(a_segment_stays_until_its_deletion_is_in_the_manifest)
 {
 	config_is("t", "file.delete.delay.ms", "0");
 	delete_records();
@@ -466,29 +546,16 @@ START_TEST(retention_does_not_empty_the_log_of_an_unrecorded_history)
 }
 END_TEST
 
-START_TEST(recent_retention_is_no_loss_without_the_list)
+START_TEST(recent_retention_is_no_loss_without_the_manifest)
 {
 	config_is("t", "file.delete.delay.ms", _i == 0 ? "0" : "60000");
 	delete_records();
 	for (int i = 0; i < _i * _i * 20 + 2; i++)
 		pass(1000);
 	go_down(true);
-	remove_all("rookery-segments");
+	remove_manifest(b.path);
 	broker_start();
 	ck_assert_int_eq(produce(1), RK_OK);
-}
-END_TEST
-
-START_TEST(a_deleted_segment_does_not_wait_for_other_logs)
-{
-	config_is("t", "file.delete.delay.ms", "3000");
-	delete_records();
-	pass(1000);
-	pass(1000);
-	ck_assert(find("t-0/*.log.deleted") != NULL);
-	st_seglist_removed(b.dir); /* as retention in another log does */
-	(void)st_dir_tick(b.dir, b.w.now_ms + 1000);
-	ck_assert(find("t-0/*.log.deleted") == NULL && b.dir->seglist->saving == NULL);
 }
 END_TEST
 
@@ -510,13 +577,12 @@ list_log_start(int64_t offset)
 {
 	ck_assert_int_eq(st_log_set_start(t0()->log, offset), RK_OK);
 	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
-	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
 }
 
 /* Kafka's checkpoint has no line for a topic that it has created again. */
 START_TEST(the_listed_log_start_does_not_apply_after_kafka)
 {
-	struct st_meta meta = {0};
+	struct st_meta meta = {.directory_id = st_dir_id(b.dir)};
 	struct st_dir_opened opened;
 	struct st_found found;
 	struct st_dir *d;
@@ -525,8 +591,7 @@ START_TEST(the_listed_log_start_does_not_apply_after_kafka)
 	list_log_start(RECORDS + 1);
 	go_down(true);
 	ck_assert_int_eq(rk_env_spill(&b.w.env, path_of("log-start-offset-checkpoint"), "0\n0\n", 4), RK_OK);
-	ck_assert_int_eq(st_dir_open(&b.w.env, b.path, &meta, &d, &opened), RK_OK);
-	ck_assert_int_eq(st_dirs_keep_gaps(&d, &opened, 1, kafka), RK_OK);
+	ck_assert_int_eq((kafka ? st_dir_take_over : st_dir_open)(&b.w.env, b.path, &meta, &d, &opened), RK_OK);
 	ck_assert(st_dir_lookup(d, rk_lit("t"), 0, &found));
 	ck_assert_int_eq(found.start, kafka ? -1 : RECORDS + 1);
 	st_dir_free(d);
@@ -547,36 +612,22 @@ START_TEST(a_truncation_lowers_the_listed_log_start)
 }
 END_TEST
 
-enum { OLDER_COPY, OLDER_COPY_AND_SEAL, FLIPPED, EMPTIED, SEAL_REMOVED, MARKER_REMOVED, MARKER_REPLACED, KAFKA,
-	ROLLED, DOUBTS };
-
-START_TEST(a_doubtful_seglist_is_ignored_and_rebuilt)
+/* Its retention has deleted a segment. */
+START_TEST(other_software_makes_the_manifest_outdated)
 {
-	const char *seglist = path_of("rookery-segments"), *seal = find(ST_SEAL_PREFIX "*");
-	const char *marker = path_of(".kafka_cleanshutdown");
-
-	config_is("t", "file.delete.delay.ms", "0");
-	ck_assert_int_eq(link(seglist, path_of("older")), 0);
-	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
-	if (_i == KAFKA)
-		ck_assert_int_eq(st_seglist_discard(b.dir), RK_OK);
-	go_down(_i != MARKER_REMOVED && _i != MARKER_REPLACED && _i != ROLLED);
+	go_down(_i == 0);
 	remove_segment(0);
-	if (_i == MARKER_REMOVED || _i == MARKER_REPLACED)
-		write_file("log-start-offset-checkpoint", "0\n1\nt 0 10\n");
-	if (_i == ROLLED)
-		write_file("t-0/00000000000000000051.log", "");
-	if (_i <= OLDER_COPY_AND_SEAL)
-		ck_assert_int_eq(rename(path_of("older"), seglist), 0);
-	if (_i == OLDER_COPY_AND_SEAL || _i == EMPTIED || _i == MARKER_REPLACED)
-		ck_assert_int_eq(rk_env_spill(&b.w.env, _i == EMPTIED ? seglist : _i == MARKER_REPLACED ? marker : seal, "", 0),
-		    RK_OK);
-	if (_i == FLIPPED)
-		flip(seglist, 40);
-	if (_i == SEAL_REMOVED || _i == MARKER_REMOVED || _i == ROLLED)
-		ck_assert_int_eq(unlink(_i == SEAL_REMOVED ? find(ST_SEAL_PREFIX "*") : marker), 0);
+	write_file("log-start-offset-checkpoint", "0\n1\nt 0 10\n");
+	if (_i < 2) {
+		write_file(".rookery-pledge", "");
+	} else {
+		write_file("recovery-point-offset-checkpoint", "0\n2\nu 0 0\nt 0 50\n");
+		write_file(".kafka_cleanshutdown", "{\"version\":0,\"brokerEpoch\":99}");
+	}
+	if (_i == 3)
+		remove_all(".kafka_cleanshutdown");
 	broker_start();
-	ck_assert_int_eq(produce(1), RK_OK);
+	ck_assert(produce(1) == RK_OK && core_start(t0()) == RECORDS && !is_there(".rookery-pledge"));
 	broker_stop();
 	ck_assert_int_eq(unlink(segment(RECORDS, ".log")), 0);
 	broker_start();
@@ -743,23 +794,24 @@ main(void)
 	tcase_add_test(c, aborts_on_both_sides_of_the_recovery_point_are_checked);
 	tcase_add_loop_test(c, a_running_broker_notices_a_removal, 0, 5);
 	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
-	tcase_add_loop_test(c, the_marker_or_the_seal_is_enough, 0, 3);
-	tcase_add_loop_test(c, a_loss_is_noticed_without_the_list, 0, 6);
-	tcase_add_test(c, a_corrupt_list_counts_until_the_logs_are_loaded);
+	tcase_add_loop_test(c, no_accident_to_one_copy_loses_an_edit, 0, 2 * ST_COPIES * ACCIDENTS);
+	tcase_add_loop_test(c, no_accident_to_one_of_kafkas_files_counts, 0, 10);
+	tcase_add_loop_test(c, a_segment_is_listed_before_its_first_record_is_acknowledged, 0, 2);
+	tcase_add_loop_test(c, a_lookup_by_time_reads_only_the_segment_that_it_finds, 0, 2);
+	tcase_add_loop_test(c, an_edit_costs_what_has_changed, 0, 2);
+	tcase_add_loop_test(c, a_loss_is_noticed_without_the_manifest, 0, 5);
 	tcase_add_test(c, an_unlisted_file_that_is_put_back_ends_the_alarm);
-	tcase_add_test(c, a_lost_end_is_reported_at_startup_without_the_list);
+	tcase_add_test(c, a_lost_end_is_reported_at_startup_if_both_copies_are_damaged);
 	tcase_add_test(c, a_log_is_listed_before_its_first_use);
-	tcase_add_loop_test(c, a_running_broker_restores_the_list, 0, 2);
-	tcase_add_test(c, the_seal_is_as_new_as_the_list);
+	tcase_add_loop_test(c, a_running_broker_restores_the_manifest, 0, 3);
 	tcase_add_loop_test(c, what_other_software_leaves_is_no_loss, 0, INNOCENT);
-	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
+	tcase_add_loop_test(c, a_segment_stays_until_its_deletion_is_in_the_manifest, 0, 4);
 	tcase_add_test(c, retention_does_not_empty_the_log_of_an_unrecorded_history);
-	tcase_add_loop_test(c, recent_retention_is_no_loss_without_the_list, 0, 3);
-	tcase_add_test(c, a_deleted_segment_does_not_wait_for_other_logs);
+	tcase_add_loop_test(c, recent_retention_is_no_loss_without_the_manifest, 0, 3);
 	tcase_add_test(c, a_power_failure_undoes_a_swap_after_a_clean_stop);
 	tcase_add_loop_test(c, the_listed_log_start_does_not_apply_after_kafka, 0, 2);
 	tcase_add_test(c, a_truncation_lowers_the_listed_log_start);
-	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
+	tcase_add_loop_test(c, other_software_makes_the_manifest_outdated, 0, 4);
 	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
 	tcase_add_loop_test(c, an_incomplete_replica_reports_its_end_if_that_is_certain, 0, 4);
 	tcase_add_loop_test(c, a_start_that_retention_bytes_explains_is_no_deletion, 0, 3);

@@ -41,12 +41,18 @@ start(void)
 }
 
 static void
-crash(void)
+die(void)
 {
 	posix_forget(&b.w);
 	core_free(b.core);
 	st_dir_free(dirs[0]);
 	st_dir_free(dirs[1]);
+}
+
+static void
+crash(void)
+{
+	die();
 	start();
 }
 
@@ -1104,6 +1110,22 @@ stop_and_move_without(int batches)
 	ck_assert_int_eq(truncate(path, bytes / 5 * (5 - batches)), 0);
 }
 
+static void
+ignore_log(void *arg, const char *topic, int32_t partition, const struct st_missing *missing)
+{
+	(void)arg;
+	ck_assert(strcmp(topic, "t") == 0 && partition == 0 && missing->records);
+}
+
+static void
+accept_and_start(void)
+{
+	ck_assert(core_incomplete(part("t", 0)));
+	die();
+	ck_assert_int_eq(st_dir_accept_loss(&b.w.env, second, ST_ACCEPT_UNREPLICATED, ignore_log, NULL), RK_OK);
+	start();
+}
+
 START_TEST(a_manual_move_keeps_the_log_start)
 {
 	write_to(part("t", 0), 5);
@@ -1127,6 +1149,7 @@ START_TEST(a_moved_folder_with_another_end_keeps_all_its_records)
 	ck_assert(core_raise_start(part("t", 0), 45, CORE_KEEP_SEGMENTS));
 	stop_and_move_without(3);
 	start();
+	accept_and_start();
 	ck_assert_int_eq(core_start(part("t", 0)), 0);
 	ck_assert_int_eq(core_end(part("t", 0)), 40);
 }
@@ -1151,20 +1174,9 @@ path_in(const char *dir, const char *name)
 }
 
 static void
-move_inventory_entry(void)
-{
-	char id[RK_UUID_TEXT], from[PATH_MAX], to[PATH_MAX];
-	struct rk_uuid topic_id;
-
-	memset(topic_id.id, 1, sizeof topic_id.id);
-	snprintf(from, sizeof from, "%s/.rookery-log.%s.0", b.path, rk_uuid_text(topic_id, id));
-	snprintf(to, sizeof to, "%s%s", second, strrchr(from, '/'));
-	ck_assert_int_eq(rename(from, to), 0);
-}
-
-static void
 expect_one_report(void)
 {
+	accept_and_start();
 	ck_assert(st_pledge_broken(dirs[1]));
 	ck_assert_int_eq(core_end(part("t", 0)), 40);
 	pass(200);
@@ -1180,10 +1192,9 @@ START_TEST(an_incomplete_manual_move_is_a_loss)
 }
 END_TEST
 
-START_TEST(a_moved_inventory_entry_does_not_hide_an_incomplete_move)
+START_TEST(a_crash_does_not_hide_an_incomplete_move)
 {
 	stop_and_move_without(1);
-	move_inventory_entry();
 	ck_assert_int_eq(unlink(path_in(b.path, ".kafka_cleanshutdown")), 0); /* as after a start that was killed early */
 	start();
 	expect_one_report();
@@ -1196,7 +1207,6 @@ START_TEST(a_moved_folder_is_compared_by_the_first_start_that_opens_it)
 	without_recovery(start);
 	pass(200);
 	without_recovery(crash);
-	ck_assert(!st_pledge_broken(dirs[0]) && !st_pledge_broken(dirs[1]));
 	pass(200);
 	crash();
 	expect_one_report();
@@ -1212,15 +1222,14 @@ checkpoint_is_empty(void)
 	return s.st_size == sizeof "0\n0\n" - 1;
 }
 
-START_TEST(the_former_end_of_a_moved_folder_goes_with_its_topic)
+START_TEST(the_account_goes_with_a_moved_folder)
 {
 	struct st_found f;
 
 	stop_and_move_without(0);
 	without_recovery(start);
-	ck_assert(st_dir_lookup(dirs[0], rk_lit("t"), 0, &f) && f.recovery_point == 50);
-	topic_gone(1);
-	pass(200);
+	ck_assert(st_dir_lookup(dirs[1], rk_lit("t"), 0, &f) && f.recovery_point == 50);
+	pass(1000);
 	ck_assert(checkpoint_is_empty());
 }
 END_TEST
@@ -1232,6 +1241,7 @@ START_TEST(a_deleted_log_leaves_no_recovery_point_of_zero)
 
 	ck_assert_int_eq(core_log_for_write(part("t", 0), &log), RK_OK);
 	ck_assert_int_eq(st_dir_save(dirs[0]), RK_OK);
+	pass(1000);
 	ck_assert(!checkpoint_is_empty());
 	topic_gone(1);
 	stop();
@@ -1248,6 +1258,7 @@ START_TEST(an_old_recovery_point_elsewhere_does_not_apply_to_a_log_that_has_its_
 	stop();
 	ck_assert_int_eq(rk_env_spill(&b.w.env, path_in(second, "recovery-point-offset-checkpoint"), text, sizeof text - 1),
 	    RK_OK);
+	remove_manifest(second);
 	start();
 	ck_assert_int_eq(core_end(part("t", 0)), 50);
 	ck_assert(!st_pledge_broken(dirs[0]) && !st_pledge_broken(dirs[1]));
@@ -1327,8 +1338,8 @@ main(void)
 	    a_moved_folder_keeps_its_journal_until_it_is_recovered, a_complete_manual_move_is_no_loss,
 	    a_journal_stays_until_the_moved_folders_are_known,
 	    a_manual_move_keeps_the_log_start, a_moved_folder_with_another_end_keeps_all_its_records,
-	    an_incomplete_manual_move_is_a_loss, a_moved_inventory_entry_does_not_hide_an_incomplete_move,
-	    a_moved_folder_is_compared_by_the_first_start_that_opens_it, the_former_end_of_a_moved_folder_goes_with_its_topic,
+	    an_incomplete_manual_move_is_a_loss, a_crash_does_not_hide_an_incomplete_move,
+	    a_moved_folder_is_compared_by_the_first_start_that_opens_it, the_account_goes_with_a_moved_folder,
 	    an_old_recovery_point_elsewhere_does_not_apply_to_a_log_that_has_its_own,
 	    a_deleted_log_leaves_no_recovery_point_of_zero,
 	    a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move,

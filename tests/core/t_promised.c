@@ -4,7 +4,7 @@
  * Node 1 (b) and node 2 (o) are replica_help's pair. A reboot is a new boot ID; the files stay as they are. */
 #include "storage/dir/pledge.h"
 #include "tests/core/replica_help.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 
 static const struct rk_uuid process = {{1}}, next_process = {{2}}, none;
 static const int32_t both[] = {1, 2}, only_1[] = {1}, only_2[] = {2};
@@ -34,11 +34,14 @@ begin(void)
 static bool
 survives_power_cut(struct broker *x, struct rk_uuid who)
 {
-	bool rebooted = false;
+	struct st_dir *stored;
 
+	ck_assert_int_eq(st_dir_inspect(&x->w.env, x->path, ST_LOAD_READ_ONLY, &stored), RK_OK);
 	boot_id = "second";
-	bool holds = st_pledge_holds(x->dir, who, &rebooted);
+	st_pledge_open(stored);
 	boot_id = "first";
+	bool holds = st_pledge_holds(stored, who);
+	st_dir_close(stored);
 	return holds;
 }
 
@@ -71,8 +74,7 @@ START_TEST(unsynced_records_are_declared_on_disk_before_they_are_acknowledged)
 	struct core_append a = write_ten(part("t", 0));
 	ck_assert(core_acked(part("t", 0), &a));
 	ck_assert(!survives_power_cut(&b, process));
-	bool rebooted = false;
-	ck_assert(st_pledge_holds(b.dir, process, &rebooted)); /* kill -9 leaves the page cache */
+	ck_assert(st_pledge_holds(b.dir, process)); /* kill -9 leaves the page cache */
 }
 END_TEST
 
@@ -81,7 +83,8 @@ START_TEST(switching_caching_off_counts_only_when_the_records_are_synced)
 	topic_is("t", 1, 1);
 	broker_config_is("log.write.caching", "true");
 	write_ten(part("t", 0));
-	settle();
+	settle(); /* a new folder is synced at once */
+	write_ten(part("t", 0));
 	broker_config_is("log.write.caching", "false");
 	rk_timers_run(&b.timers, b.w.now_ms);
 	core_flush(b.core); /* the sync has begun and does not come back */
@@ -90,7 +93,7 @@ START_TEST(switching_caching_off_counts_only_when_the_records_are_synced)
 	ck_assert(!survives_power_cut(&b, process));
 	settle();
 	pass(1000);
-	ck_assert_int_eq(st_log_stable(part("t", 0)->log), 10);
+	ck_assert_int_eq(st_log_stable(part("t", 0)->log), 20);
 	ck_assert(survives_power_cut(&b, process));
 }
 END_TEST
@@ -157,7 +160,7 @@ START_TEST(a_full_disk_cannot_hide_unsynced_records)
 {
 	topic_is("t", 1, 1);
 	config_is("t", "write.caching", "true");
-	b.w.fail_on = ".rookery-pledge";
+	b.w.fail_on = "rookery-manifest";
 	b.w.fail_write_after = 0;
 	b.w.fail_with = RK_NO_SPACE;
 	struct core_append a = write_ten(part("t", 0));
@@ -207,6 +210,7 @@ START_TEST(a_folder_that_the_broker_removed_is_not_missed)
 	partition_is(2, 0, 2, only_2, 1, true);
 	replicas_are(2, 0, only_2, 1);
 	replicas_are(2, 0, both, 2);
+	core_flush(b.core);
 	broker_crash();
 	ck_assert(!st_pledge_broken(b.dir));
 }
@@ -302,7 +306,8 @@ START_TEST(a_high_watermark_does_not_outlive_records_lost_in_a_crash)
 	commit_thirty();
 	snprintf(path, sizeof path, "%s/t-0/00000000000000000000.log", b.path);
 	ck_assert_int_eq(truncate(path, st_log_bytes(part("t", 0)->log) / 3), 0);
-	ck_assert_int_eq(st_seglist_discard(b.dir), RK_OK); /* as if the records were too recent for it */
+	st_account_cut(part("t", 0)->log, 0); /* as if the records were too recent for it */
+	ck_assert_int_eq(st_manifest_commit(b.dir), RK_OK);
 	broker_crash();
 	ck_assert_int_eq(core_end(part("t", 0)), 10);
 	ck_assert_int_eq(high_after_uncommitted_records(), 10);

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <unistd.h>
+#include "src/core/partition/offsets.h"
 #include "src/core/upkeep/scrub.h"
 #include "storage/integrity/damage.h"
 #include "tests/core/replica_help.h"
@@ -350,7 +351,6 @@ END_TEST
 /* The repair removes the last batch of a segment. Recovery must not take that gap for a lost end. */
 START_TEST(a_gap_from_a_repair_survives_the_loss_of_the_recovery_point)
 {
-	char path[PATH_MAX];
 
 	produce("t", 0, 2 * PER_SEGMENT - 1, 1, BATCHES);
 	produce("t", 0, 100, PER_SEGMENT, 1000);
@@ -361,8 +361,8 @@ START_TEST(a_gap_from_a_repair_survives_the_loss_of_the_recovery_point)
 	config_is("t", "min.compaction.lag.ms", "86400000");
 	scrub();
 	ck_assert_uint_eq(core_scrub_counts(o.core).repaired, 1);
-	snprintf(path, sizeof path, "%s/recovery-point-offset-checkpoint", o.path);
-	ck_assert_int_eq(unlink(path), 0);
+	st_dir_lower(o.dir, other("t", 0)->log->entry, -1);
+	ck_assert_int_eq(st_manifest_settle(o.dir), RK_OK);
 	other_crash();
 	run(1000);
 	ck_assert_uint_eq(cut_files(&o), 1);
@@ -450,6 +450,8 @@ START_TEST(retention_cancels_the_job)
 
 	start_job();
 	ck_assert_int_eq(core_delete_records(part("t", 0), 2 * PER_SEGMENT, &low), RK_OK);
+	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
+	core_apply_retention(part("t", 0));
 	run(1000);
 	ck_assert_int_eq(errors, 0);
 }

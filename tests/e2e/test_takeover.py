@@ -55,11 +55,12 @@ class Disks:
         data = batch([b"10"], now=2 * 10**12)
         (self.home / f"t-0/{10:020}.log").write_bytes(struct.pack(">q", 10) + data[8:12] + bytes(4) + data[16:])
         for name in "recovery-point", "replication":
-            edit(self.home / f"{name}-offset-checkpoint", "[ \t]+$", "")
             edit(self.home / f"{name}-offset-checkpoint", "^t 0 3$", "t 0 11")
+        remove(DISKS, "rookery-manifest.*")
+        assert node.start() and node.stop() == 0
         shutil.copytree(DISKS, "rookery")
         rookery("storage give-back -c", node.properties).require()
-        for pattern in ".rookery-*", ".lock", "*.contiguous":
+        for pattern in ".rookery-*", ".lock", "rookery-manifest.*":
             remove(DISKS, pattern)
         shutil.copytree(DISKS, "kafka")
 
@@ -135,10 +136,6 @@ def test_moved_folder(disks):
     disks.restore("rookery", moved=True)
     remove(DISKS, ".kafka_cleanshutdown")
     disks.served("a folder moved by hand, after a start that was interrupted")
-
-    disks.restore("rookery", moved=True)
-    (disks.other / f"t-0/{0:020}.contiguous").touch()
-    disks.served("a folder moved by hand that Kafka has compacted since rookery marked it")
 
     disks.restore("kafka", moved=True)
     segment = disks.other / f"t-0/{10:020}.log"

@@ -145,8 +145,9 @@ def test_only_the_descriptor_shows_a_deletion(check):
     assert until(lambda: len(segments("t")) == 6 and '"logStartOffset":20' in next(store.glob("p/rookery/*/0.json")).read_text(), 30)
 
     def forget():
-        for name in "log-start-offset-checkpoint", "rookery-segments", "t-0/leader-epoch-checkpoint":
+        for name in "log-start-offset-checkpoint", "t-0/leader-epoch-checkpoint":
             shutil.copy(Path("before", name), Path(site[1].data, name))
+        site[1].remove_manifest()
         roll_back(site[1], folder)
     restart(site, forget)
     assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
@@ -170,7 +171,7 @@ def test_log_start_without_a_checkpoint(check):
     def as_kafka():
         Path(site[1].data, "log-start-offset-checkpoint").write_text("0\n0\n")
         Path(site[1].data, "t-0/leader-epoch-checkpoint").write_text("0\n1\n0 20\n")
-        Path(site[1].data, "rookery-segments").unlink()
+        site[1].remove_manifest()
         assert not list(store.glob("p/rookery/*/0.json"))
     restart(site, as_kafka)
     logs(check, "the log start rises without a command", site, "deleted from remote storage")

@@ -226,11 +226,11 @@ def site_with_gaps(removed, cleaned=()):
         site.fill(topic, 0, 45)
     site.term()
     for m in site.members:
-        Path(m.data, "rookery-segments").unlink()
+        m.remove_manifest()
         Path(m.data, "cleaner-offset-checkpoint").write_text(f"0\n{len(cleaned)}\n" + "".join(f"{t} 0 10\n" for t in cleaned))
         for topic, offsets in removed.items():
             folder = Path(m.data, f"{topic}-0")
-            next(folder.glob("*.contiguous")).rename(folder / f"{40:020}.contiguous")
+            (folder / f"{40:020}.contiguous").touch()
             for base in 0, 10, 20:
                 path = folder / f"{base:020}.log"
                 kept = b"".join(path.read_bytes()[i * size:][:size] for i in range(10) if base + i not in offsets[m.id - 1])

@@ -32,7 +32,7 @@ def test_inside(check):
     with site.leader("t") as c:
         assert all(c.produce("t", b)[0] == 0 for b in batches)
     assert offloaded(site, "t", 40)
-    remove_folders(site, "t-0/0*", "re*-offset-checkpoint", "rookery-segments", "rookery-resume-points", ".kafka_cleanshutdown")
+    remove_folders(site, "t-0/0*", "re*-offset-checkpoint", "rookery-manifest.*", "rookery-resume-points", ".kafka_cleanshutdown")
     Path(site[1].data, "t-0", f"{35:020}.log").touch()  # as an unclean election's winner that had rolled there
     assert site.start() and serving(site, "t")
     reassign(site, 2)
@@ -99,13 +99,13 @@ def test_mirror(check):
 
 @pytest.mark.parametrize("copy_disable", ["false", "true"])
 def test_put_back(check, copy_disable):
-    """A deleted local segment is put back, and no segment list shows that."""
+    """A deleted local segment is put back, and no manifest shows that."""
     site = start_site(lines=ONE_COPY)
     create(site, "t")
     site.fill("t", 0, 45)
     assert offloaded(site, "t", 40)
     configure(site, "t", f"local.retention.bytes=-2,remote.log.copy.disable={copy_disable}")
-    remove_folders(site, "rookery-segments")
+    remove_folders(site, "rookery-manifest.*")
     Path(site[1].data, "t-0", f"{10:020}.log").write_bytes(next(store.glob(f"p/t-*/0/{10:020}-*.log")).read_bytes())
     assert site.start() and site.in_sync(["t"], 1)
     check.equal("readers skip no record", site.read("t"), records(0, 45))

@@ -135,7 +135,7 @@ def test_files(check):
     assert site.start() and serving(site, "t", "expired")
     check.equal("the log continues from the store", site.read("t"), records(15, 40))
     check.equal("an expired log keeps its end", [site.leader(t).produce(t, batch([b"x"]))[:2] for t in ("t", "expired")], [(0, 40), (0, 45)])
-    remove_folders(site, "t-0/*.log", "t-0/*index", METADATA + "-*", "rookery-remote-metadata", "rookery-segments")
+    remove_folders(site, "t-0/*.log", "t-0/*index", METADATA + "-*", "rookery-remote-metadata", "rookery-manifest.*")
     assert site.start() and until(lambda: "Restart the node" in site[1].words() or serving(site, "t"), 20)
     site.term()
     assert site.start() and serving(site, "t")
@@ -358,7 +358,7 @@ def test_hole(check):
     site[1].term()
     for path in Path(site[1].data, "t-0").glob(f"{20:020}.*"):
         path.unlink()
-    Path(site[1].data, "rookery-segments").unlink()  # or the replica would be replaced
+    site[1].remove_manifest()  # or the replica would be replaced
     assert site[1].start(60) and site.in_sync(["t"], 2)
     assert site.run("leader-election", "--election-type", "preferred", "--topic", "t", "--partition", "0").returncode == 0
     configure(site, "t", "remote.log.copy.disable=false,local.retention.bytes=1")

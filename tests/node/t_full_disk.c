@@ -14,6 +14,7 @@
 #include "protocol/gen/produce.h"
 #include "src/node/inside.h"
 #include "storage/dir/pledge.h"
+#include "storage/log/log_in.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"
 #include "tests/sim/world/world.h"
@@ -307,7 +308,7 @@ run(uint64_t seed)
 	}
 	expect(!node_failed(one_node()), "the node stops although there is room");
 	one_pass(12 * ONE_SECOND); /* a directory counts as full for 10 s after a rejected write */
-	expect(produce(0, 0) && !st_pledge_missing(one_node()->dir[0]), "the pledge is not written with room");
+	expect(produce(0, 0) && !one_node()->dir[0]->manifest->vital, "the pledge is not written with room");
 	one_stop();
 }
 

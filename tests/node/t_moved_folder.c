@@ -5,7 +5,7 @@
 #include "protocol/gen/produce.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
-#include "storage/dir/dir.h"
+#include "storage/log/log_in.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"
 #include "tests/sim/world/world.h"
@@ -41,14 +41,15 @@ produce(uint64_t seed)
 }
 
 static const struct rk_world *real;
-static int tags;
+static int tags, target;
 
 static enum rk_err
 checked_remove(struct rk_env *e, const char *path)
 {
-	tags += strstr(path, ".journaled") != NULL;
-	/* A second crash would otherwise read the wrong journal. */
-	ck_assert_msg(strstr(path, "/.rookery-log.") == NULL || tags > 0, "the inventory changed before the recovery");
+	if (strstr(path, ".journaled") != NULL && tags++ == 0) { /* a second crash would otherwise read the wrong journal */
+		const struct st_entry *there = st_dir_entry(one_node()->dir[target], rk_lit("t"), 0, false);
+		ck_assert_msg(rk_uuid_zero(there->topic_id), "the inventory changed before the recovery");
+	}
 	return real->path_remove(e, path);
 }
 
@@ -80,6 +81,7 @@ START_TEST(it_gets_its_records_from_the_journal_that_it_left)
 	ck_assert(sim_disk_move(rk_of(one_node()->env, struct sim_world, env)->disk, from, to));
 	if (_i % 2 == 0) /* the other directory was stopped cleanly */
 		ck_assert_int_eq(st_dir_mark_clean(one_node()->dir[1 - partition()->dir], 1), RK_OK);
+	target = 1 - partition()->dir;
 	watch_removals();
 	ck_assert(one_again(true)); /* the node did nothing between the move and the power cut */
 	ck_assert_int_eq(core_end(partition()), BATCHES);

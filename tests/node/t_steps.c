@@ -26,6 +26,7 @@
 #include "src/tenant/tenant.h"
 #include "storage/dir/deletion.h"
 #include "storage/dir/pledge.h"
+#include "storage/log/log_in.h"
 #include "tests/claim.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"
@@ -561,7 +562,6 @@ count_folder(void *arg, const char *name, bool is_dir)
 {
 	struct folders *n = arg;
 
-	n->listed += strncmp(name, ".rookery-log.", strlen(".rookery-log.")) == 0 && strstr(name, ".segments") == NULL;
 	if (is_dir && strncmp(name, "t-", 2) == 0)
 		++*(strstr(name, "-delete") != NULL ? &n->deleted : strstr(name, "-stray") != NULL ? &n->strays : &n->named);
 }
@@ -572,6 +572,8 @@ folders(void)
 	struct folders n = { 0 };
 
 	ck_assert(rk_dir_list(one_node()->env, one_dir(0), count_folder, &n) == RK_OK);
+	for (struct st_entry *e = NULL; (e = st_entry_after(one_node()->dir[0], e)) != NULL;)
+		n.listed += !rk_uuid_zero(e->topic_id);
 	return n;
 }
 

@@ -191,6 +191,15 @@ append(struct rk_str batch, int32_t epoch)
 }
 
 void
+flush_all(void)
+{
+	for (int i = 0; i < 5; i++) {
+		(void)st_dir_flush(x.dir);
+		posix_pump(&x.w);
+	}
+}
+
+void
 sync_all(void)
 {
 	st_log_sync(x.log);

@@ -30,6 +30,7 @@ struct rk_str log_batch_from(int64_t producer, int16_t epoch, int32_t seq, int32
 struct rk_str marker_of(int64_t producer, int16_t epoch, bool abort);
 /* Appends it under an epoch; the offset it got. */
 int64_t append(struct rk_str batch, int32_t epoch);
+void flush_all(void); /* until the manifest has all that was noted, and its waiters are told */
 void sync_all(void);
 /* The base offset of each batch that a read gives, and its bytes checked; in got. */
 struct reading {

@@ -7,10 +7,11 @@
  *
  * t_compact_model --seeds FIRST-LAST runs other seeds. With TALK=1 it prints each action. */
 #include "storage/log/compact.h"
+#include "storage/dir/inventory.h"
 #include "storage/log/log_in.h"
 #include "tests/sim/world/resume.h"
 #include "tests/sim/world/world.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 
 enum { SEEDS = 100, STEPS = 400, PRODUCERS = 5, TRANSACTIONAL = 4, KEYS = 400, BATCH_MAX = 12, VALUE_MAX = 100 };
 enum { OFFSETS = (STEPS + 2 * PRODUCERS) * BATCH_MAX, NONE = -1 };
@@ -300,8 +301,7 @@ open_dir(void)
 
 	sim_world_begin(&m.w, &m);
 	MUST(st_dir_open(&m.w.env, "/d", &meta, &m.dir, &how));
-	rk_assert(!st_seglist_take_alarm(m.dir));
-	st_seglist_enable(m.dir);
+	rk_assert(!st_dir_take_alarm(m.dir));
 }
 
 /* --- actions */
@@ -601,6 +601,7 @@ history(uint64_t seed)
 	MUST(rk_dir_sync(&m.w.env, "/"));
 	open_dir();
 	MUST(st_log_create(m.dir, rk_lit("t"), 0, (struct rk_uuid){ { 1 } }, &m.rules, &m.log));
+	st_log_claim(m.log);
 	produce();
 	commit();
 	for (uint32_t i = 0; i < STEPS; i++)

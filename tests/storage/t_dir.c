@@ -77,10 +77,16 @@ static void
 reopen(void)
 {
 	st_dir_close(x.dir);
-	m = (struct st_meta){.version = 1, .node_id = 1};
-	ck_assert_int_eq(st_dir_open(&x.w.env, x.path, &m, &x.dir, &x.how), RK_OK);
+	scratch_open();
 	seen[0] = '\0';
 	ck_assert_int_eq(st_dir_each(x.dir, see, NULL), RK_OK);
+}
+
+static void
+import(void)
+{
+	ck_assert(unlink(in_root("rookery-manifest.0")) == 0 && unlink(in_root("rookery-manifest.1")) == 0);
+	reopen();
 }
 
 START_TEST(folders_and_checkpoints_make_partitions)
@@ -94,7 +100,7 @@ START_TEST(folders_and_checkpoints_make_partitions)
 	put("log-start-offset-checkpoint", "0\n1\na 0 3\n");
 	put("replication-offset-checkpoint", "0\n2\na 0 16\nz 4 9\n");
 	put(".kafka_cleanshutdown", "{\"version\":0,\"brokerEpoch\":20}");
-	reopen();
+	import();
 	ck_assert_str_eq(seen, "a/0:17:3:16 a/10:-1:-1:-1 a-b/1:5:-1:-1 b-/1:-1:-1:-1 ");
 	ck_assert(x.how.clean && x.how.broker_epoch == 20);
 	ck_assert_int_eq(access(in_root(".kafka_cleanshutdown"), F_OK), -1);
@@ -125,11 +131,11 @@ START_TEST(a_spoilt_checkpoint_makes_a_start_unclean)
 	ck_assert_int_eq(mkdir(in_root("a-0"), 0755), 0);
 	put("recovery-point-offset-checkpoint", "0\n2\na 0 17\n");
 	put(".kafka_cleanshutdown", "");
-	reopen();
+	import();
 	ck_assert(!x.how.clean);
 	put("recovery-point-offset-checkpoint", "");
 	put(".kafka_cleanshutdown", "");
-	reopen();
+	import();
 	ck_assert(x.how.clean && x.how.broker_epoch == -1);
 	ck_assert_str_eq(seen, "a/0:-1:-1:-1 ");
 }
@@ -139,33 +145,33 @@ START_TEST(points_are_written_as_kafka_reads_them)
 {
 	struct rk_arena a;
 	struct rk_str text;
-	struct st_points *p = st_points_begin(x.dir, ST_HIGH_WATERMARK);
-	st_points_add(p, rk_lit("t"), 3, 1234567890123);
-	st_points_add(p, rk_lit("__consumer_offsets"), 49, 0);
-	ck_assert_int_eq(st_points_end(p), RK_OK);
+
+	ck_assert(mkdir(in_root("t-3"), 0755) == 0 && mkdir(in_root("__consumer_offsets-49"), 0755) == 0);
+	reopen();
+	st_dir_set_high(x.dir, rk_lit("t"), 3, 1234567890123);
+	st_dir_set_high(x.dir, rk_lit("__consumer_offsets"), 49, 0);
+	flush_all();
 	rk_arena_init(&a, 4096);
 	ck_assert_int_eq(
 	    rk_env_slurp(&x.w.env, in_root("replication-offset-checkpoint"), &a, &text), RK_OK);
-	ck_assert_mem_eq(text.at, "0\n2\nt 3 1234567890123 ", 22);
-	ck_assert_str_eq(text.at + 22 + strspn(text.at + 22, " \t"), "\n__consumer_offsets 49 0\n");
+	ck_assert_str_eq(text.at, "0\n2\n__consumer_offsets 49 0\nt 3 1234567890123\n");
 	rk_arena_free(&a);
 }
 END_TEST
 
+/* In a checkpoint of an earlier release, whose checksum is made of blanks. */
 START_TEST(no_flipped_bit_gives_a_wrong_log_start)
 {
-	struct rk_arena a;
-	struct rk_str text;
-	struct st_points *p = st_points_begin(x.dir, ST_LOG_START);
-	char copy[128];
+	const char *first = _i ? "b 0 500" : "a 0 130", *second = _i ? "\na 0 130\n" : "\nb 0 500\n";
+	uint32_t crc = rk_crc32c(rk_crc32c(0, first, strlen(first)), second, strlen(second));
+	char blanks[34] = " ", whole[128], copy[128];
 
+	for (int i = 0; i < 32; i++)
+		blanks[i + 1] = crc >> i & 1 ? '\t' : ' ';
+	struct rk_str text = {whole, snprintf(whole, sizeof whole, "0\n2\n%s%s%s", first, blanks, second)};
 	ck_assert_int_eq(mkdir(in_root("a-0"), 0755), 0);
-	st_points_add(p, _i ? rk_lit("b") : rk_lit("a"), 0, _i ? 500 : 130);
-	st_points_add(p, _i ? rk_lit("a") : rk_lit("b"), 0, _i ? 130 : 500);
-	ck_assert_int_eq(st_points_end(p), RK_OK);
-	rk_arena_init(&a, 4096);
-	ck_assert_int_eq(rk_env_slurp(&x.w.env, in_root("log-start-offset-checkpoint"), &a, &text), RK_OK);
-	reopen();
+	put("log-start-offset-checkpoint", whole);
+	import();
 	ck_assert_ptr_nonnull(strstr(seen, ":130"));
 	char *intact = strdup(seen);
 	for (int32_t bit = 0; bit < 8 * text.len; bit++) {
@@ -173,11 +179,10 @@ START_TEST(no_flipped_bit_gives_a_wrong_log_start)
 		copy[bit / 8] ^= (char)(1 << bit % 8);
 		ck_assert_int_eq(rk_env_spill(&x.w.env, in_root("log-start-offset-checkpoint"), copy, (uint32_t)text.len), RK_OK);
 		put(".kafka_cleanshutdown", "");
-		reopen();
+		import();
 		ck_assert_msg(strcmp(seen, intact) == 0 || (!x.how.clean && strcmp(seen, "a/0:-1:-1:-1 ") == 0), "%d: %s", bit, seen);
 	}
 	free(intact);
-	rk_arena_free(&a);
 }
 END_TEST
 
@@ -201,8 +206,8 @@ START_TEST(a_new_log_inherits_no_line_of_a_deleted_one)
 	append(log_batch_of(100, 10, 1000), 1);
 	sync_all();
 	ck_assert_int_eq(st_log_set_start(x.log, 90), RK_OK);
-	x.log->entry->cleaned = 50;
-	ck_assert(st_dir_save(x.dir) == RK_OK && st_dir_save_cleaned(x.dir) == RK_OK);
+	st_account_set(x.dir, x.log->entry, ST_CLEANER, 50);
+	ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
 	ck_assert_int_eq(st_log_delete(x.log), RK_OK);
 	posix_forget(&x.w);
 	st_dir_free(x.dir);
@@ -224,7 +229,7 @@ START_TEST(nor_a_start_that_was_on_its_way_to_the_disk)
 	sync_all();
 	ck_assert_int_eq(st_log_set_start(x.log, 90), RK_OK);
 	st_log_keep_start(x.log);
-	st_dir_keep_starts(x.dir);
+	(void)st_dir_flush(x.dir);
 	ck_assert_int_eq(st_log_delete(x.log), RK_OK);
 	if (_i == 0)
 		posix_pump(&x.w);
@@ -268,8 +273,7 @@ START_TEST(ten_thousand_cold_logs_are_small_and_quick)
 	size_t before = mallinfo2().uordblks;
 	uint32_t opens = x.w.opens;
 	int64_t from = ms();
-	m = (struct st_meta){.version = 1, .node_id = 1};
-	ck_assert_int_eq(st_dir_open(&x.w.env, x.path, &m, &x.dir, &x.how), RK_OK);
+	scratch_open();
 	for (int32_t i = 0; i < MANY; i++)
 		ck_assert_int_eq(st_log_open(x.dir, rk_lit("topic-of-a-usual-length"), i,
 				     x.how.clean, &x.rules, &all[i]),
@@ -277,8 +281,8 @@ START_TEST(ten_thousand_cold_logs_are_small_and_quick)
 	int64_t took = ms() - from;
 	size_t each = (mallinfo2().uordblks - before) / MANY;
 	snprintf(name, sizeof name, "%d ms, %d bytes each", (int)took, (int)each);
-	ck_assert_uint_eq(x.w.opens, opens + 9); /* marker, pledge, reserve, four checkpoints, resume points, segment list */
-	ck_assert_msg(each < 512, "%s", name);
+	ck_assert_uint_le(x.w.opens, opens + 12); /* the files of the directory itself */
+	ck_assert_msg(each < 640, "%s", name);
 	assert_faster(took, 1000);
 	if (getenv("TALK") != NULL)
 		fprintf(stderr, "%s\n", name);

@@ -285,7 +285,8 @@ START_TEST(a_checkpoint_that_is_under_way_does_not_undo_a_truncation)
 	struct st_found f;
 
 	ck_assert_int_eq(st_dir_save_later(shelf.dir), RK_OK);
-	ck_assert_ptr_nonnull(shelf.dir->later[ST_RECOVERY_POINT]);
+	(void)st_dir_flush(shelf.dir);
+	ck_assert(!rk_list_empty(&shelf.dir->saving.in));
 	ck_assert(_i == 0 || st_log_truncate(shelf.at[0].log, 1) == RK_OK);
 	shelf_rest();
 	shelf.at[0].told = 1;

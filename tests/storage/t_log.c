@@ -734,11 +734,10 @@ START_TEST(a_deletion_finds_room_on_a_full_disk)
 	sync_all();
 	x.w.fail_write_after = 0; /* once */
 	x.w.fail_with = RK_NO_SPACE;
-	x.w.fail_on = "log-start-offset";
+	x.w.fail_on = "rookery-manifest";
 	ck_assert_int_eq(st_log_set_start(x.log, 25), RK_OK);
 	st_log_keep_start(x.log);
-	st_dir_keep_starts(x.dir);
-	posix_pump(&x.w);
+	flush_all();
 	ck_assert_int_eq(st_log_start_kept(x.log), 25);
 	ck_assert(x.dir->tight);
 	/* There is space again, in truth: the next record brings back what is held back. */
@@ -757,9 +756,9 @@ START_TEST(a_start_that_is_kept_survives_a_crash)
 	ck_assert_int_eq(st_log_start_kept(x.log), 0);
 	st_log_keep_start(x.log);
 	ck_assert(st_log_start_waits(x.log));
-	st_dir_keep_starts(x.dir);
-	ck_assert_int_eq(st_log_set_start(x.log, 30), RK_OK); /* another round follows by itself */
-	posix_pump(&x.w);
+	(void)st_dir_flush(x.dir);
+	ck_assert_int_eq(st_log_set_start(x.log, 30), RK_OK); /* another edit follows by itself */
+	flush_all();
 	ck_assert_int_eq(st_log_start_kept(x.log), 30);
 	ck_assert(!st_log_start_waits(x.log));
 	scratch_crash();
@@ -775,8 +774,8 @@ START_TEST(a_start_that_finds_no_descriptor_fails_no_directory)
 	st_log_keep_start(x.log);
 	x.w.fail_write_after = 0; /* once */
 	x.w.fail_with = RK_NO_DESCRIPTOR;
-	x.w.fail_on = "log-start-offset";
-	st_dir_keep_starts(x.dir);
+	x.w.fail_on = "rookery-manifest";
+	(void)st_dir_flush(x.dir);
 	ck_assert(!st_dir_failed(x.dir) && st_log_start_kept(x.log) == 0);
 	ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
 	ck_assert_int_eq(st_log_start_kept(x.log), 25);
@@ -785,13 +784,13 @@ END_TEST
 
 START_TEST(a_start_that_is_being_kept_gives_way_to_a_cut)
 {
-	for (int step = 0; step < 2; step++) { /* before the text is renamed, and before the folder is synced */
+	for (int step = 0; step < 2; step++) { /* before either copy is synced, and between the two */
 		int64_t end = st_log_end(x.log);
 		fill(5, 1);
 		sync_all();
 		ck_assert_int_eq(st_log_set_start(x.log, end + 25), RK_OK);
 		st_log_keep_start(x.log);
-		st_dir_keep_starts(x.dir);
+		(void)st_dir_flush(x.dir);
 		if (step == 1)
 			posix_pump_some(&x.w, 1);
 		ck_assert_int_eq(st_log_truncate(x.log, end + 10), RK_OK);
@@ -1096,7 +1095,6 @@ END_TEST
 
 START_TEST(a_deleted_log_goes_away_later)
 {
-	char name[PATH_MAX];
 	struct st_log *l;
 	fill(5, 1);
 	sync_all();
@@ -1106,13 +1104,8 @@ START_TEST(a_deleted_log_goes_away_later)
 	ck_assert_int_eq(size_of(""), -1);
 	ck_assert_int_eq(
 	    st_log_create(x.dir, rk_lit("t"), 0, (struct rk_uuid){{4}}, &x.rules, &l), RK_OK);
-	struct rk_arena a;
-	struct rk_str text;
-	rk_arena_init(&a, 4096);
-	snprintf(name, sizeof name, "%s/recovery-point-offset-checkpoint", x.path);
-	ck_assert_int_eq(rk_env_slurp(&x.w.env, name, &a, &text), RK_OK);
-	ck_assert(rk_str_is(text, "0\n0\n")); /* the old one's recovery point vouches for nothing */
-	rk_arena_free(&a);
+	/* The old one's recovery point vouches for nothing. */
+	ck_assert(l->entry->recovery == -1 && x.dir->manifest->retracts <= x.dir->manifest->durable);
 	x.log = l;
 	ck_assert_int_lt(st_dir_tick(x.dir, x.w.now_ms), INT64_MAX);
 	x.w.now_ms += 60000;

@@ -23,9 +23,9 @@ START_TEST(a_truncation_uses_the_reserve_or_changes_nothing)
 		append(log_batch_of(1, 100, 1000), 1);
 	sync_all();
 	ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
-	next_write_finds_no_space("recovery-point");
+	next_write_finds_no_space("rookery-manifest");
 	ck_assert_int_eq(st_log_truncate(x.log, 8), RK_OK);
-	next_write_finds_no_space("recovery-point"); /* now without the reserve */
+	next_write_finds_no_space("rookery-manifest"); /* now without the reserve */
 	ck_assert_int_eq(st_log_truncate(x.log, 4), RK_NO_SPACE);
 	ck_assert(!st_log_broken(x.log));
 	ck_assert_uint_eq(read_from(0, 8, 1 << 20, true).count, 8);

@@ -1,7 +1,8 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
 #include <sys/stat.h>
+#include "storage/dir/inventory.h"
 #include "storage/log/log_in.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 #include "storage/integrity/damage.h"
 #include "storage/integrity/read_check.h"
 #include "storage/log/compact.h"
@@ -279,8 +280,7 @@ START_TEST(a_log_with_a_damaged_end_takes_no_records_until_it_is_repaired)
 {
 	int64_t pos = (PER_SEGMENT - 1) * EACH + (_i == 0 ? LENGTH_MIDDLE : BASE_MIDDLE);
 
-	st_seglist_enable(x.dir);
-	st_seglist_adopt(x.dir, rk_lit("t"), 0, &x.rules);
+	st_inventory_add(x.dir, (struct st_replica){rk_lit("t"), {{1}}, 0});
 	scratch_stop();
 	spoil("00000000000000000400.log", pos, 16);
 	scratch_start();

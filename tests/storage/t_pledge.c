@@ -5,7 +5,6 @@
 static const struct rk_uuid one = { { 1 } }, two = { { 2 } }, three = { { 3 } }, none;
 static const char *boot_name;
 static int64_t changed_ms, checkpoint_changed_ms;
-static bool rebooted;
 static struct rk_world world;
 
 static const char *
@@ -48,8 +47,7 @@ begin(void)
 static bool
 holds(struct rk_uuid of)
 {
-	rebooted = false;
-	return st_pledge_holds(x.dir, of, &rebooted);
+	return st_pledge_holds(x.dir, of);
 }
 
 START_TEST(it_vouches_for_those_who_had_it_since_it_was_whole)
@@ -58,7 +56,6 @@ START_TEST(it_vouches_for_those_who_had_it_since_it_was_whole)
 	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	open_it();
 	ck_assert(holds(one));
-	ck_assert(!rebooted);
 	ck_assert(!holds(two));
 	/* The next one crashes before it has registered: the controllers know the first. */
 	ck_assert_int_eq(st_pledge_give(x.dir, one, two, false), RK_OK);
@@ -90,18 +87,16 @@ END_TEST
 START_TEST(another_boot_is_told)
 {
 	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
+	open_it();
+	ck_assert(holds(one) && !x.dir->rebooted && !x.dir->torn);
 	boot_name = "second";
-	ck_assert(holds(one));
-	ck_assert(rebooted);
-	ck_assert_int_eq(st_pledge_give(x.dir, one, two, false), RK_OK);
-	ck_assert(holds(two));
-	ck_assert(!rebooted);
-	ck_assert(holds(one)); /* what it had in the page cache is gone all the same */
-	ck_assert(rebooted);
+	open_it();
+	ck_assert(holds(one) && x.dir->rebooted && x.dir->torn);
 	boot_name = NULL; /* nobody knows */
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
-	ck_assert(holds(one));
-	ck_assert(rebooted);
+	for (int i = 0; i < 2; i++) {
+		open_it();
+		ck_assert(holds(one) && !x.dir->rebooted && x.dir->torn);
+	}
 }
 END_TEST
 
@@ -109,8 +104,10 @@ START_TEST(what_was_put_back_from_a_copy_vouches_for_nothing)
 {
 	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	changed_ms = rk_wall(&x.w.env) + 20;
+	open_it();
 	ck_assert(holds(one));
 	changed_ms = rk_wall(&x.w.env) + 3600000;
+	open_it();
 	ck_assert(!holds(one));
 }
 END_TEST
@@ -119,8 +116,10 @@ START_TEST(a_restore_that_leaves_the_pledge_in_place_shows_in_the_checkpoints)
 {
 	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	checkpoint_changed_ms = rk_wall(&x.w.env) + 3600000;
+	open_it();
 	ck_assert(holds(one));
 	checkpoint_changed_ms = INT64_MAX;
+	open_it();
 	ck_assert(!holds(one));
 }
 END_TEST
@@ -132,9 +131,11 @@ START_TEST(a_pledge_of_an_earlier_release_holds_until_a_reboot)
 
 	snprintf(path, sizeof path, "%s/.rookery-pledge", x.path);
 	ck_assert_int_eq(rk_env_spill(&x.w.env, path, text, sizeof text - 1), RK_OK);
-	ck_assert(holds(one));
+	open_it();
+	ck_assert(holds(one) && access(path, F_OK) != 0);
 	ck_assert_uint_eq(st_pledge_dirs(x.dir), 0);
 	boot_name = "second"; /* it does not say whether records were in the page cache */
+	open_it();
 	ck_assert(!holds(one));
 }
 END_TEST
@@ -205,6 +206,7 @@ restart_with(int free_space)
 	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	open_it();
 	real_write = world.file_write;
+	ck_assert(has_reserve());
 	world.file_write = write_if_space;
 	space = free_space;
 	return st_pledge_give(x.dir, one, two, false);
@@ -213,7 +215,6 @@ restart_with(int free_space)
 START_TEST(a_start_on_a_full_disk_borrows_the_reserve)
 {
 	ck_assert_int_eq(restart_with(FULL_BUT_FOR_THE_RESERVE), RK_OK);
-	ck_assert(has_reserve());
 	open_it();
 	ck_assert(holds(two));
 }
@@ -221,18 +222,15 @@ END_TEST
 
 START_TEST(a_missing_pledge_is_written_later_unless_records_were_lost)
 {
-	bool lost = _i == 1;
-
 	ck_assert_int_eq(restart_with(FULL), RK_NO_SPACE);
-	ck_assert(st_pledge_missing(x.dir) && !holds(two));
-	if (lost)
+	if (_i == 1)
 		st_pledge_break(x.dir, "a test");
-	if (_i == 2)
-		ck_assert(st_pledge_remove(x.dir, RK_NO_SPACE) && !st_pledge_broken(x.dir) && !holds(one));
 	space = ROOMY;
-	st_pledge_restore(x.dir, two);
+	x.w.now_ms += ST_FULL_RETRY_MS;
+	if (_i < 2) /* otherwise it crashes first */
+		flush_all();
 	open_it();
-	ck_assert_int_eq(holds(two), !lost);
+	ck_assert(holds(two) == (_i == 0) && holds(one) == (_i == 0));
 }
 END_TEST
 
@@ -249,6 +247,7 @@ START_TEST(anything_else_in_the_file_is_no_pledge)
 		ck_assert_ptr_nonnull(f);
 		fputs(text[i], f);
 		fclose(f);
+		open_it();
 		ck_assert_msg(!holds(one), "%s", text[i]);
 	}
 }

@@ -4,6 +4,7 @@
  * config changes at any moment, a failed sync is often followed by a start without a reboot, and in
  * some histories stable records are damaged. One seed, one history:
  * t_power SEED runs one, loudly. */
+#include "storage/dir/inventory.h"
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 #include "base/limits/limit.h"
@@ -11,7 +12,7 @@
 #include "tests/sim/world/direct.h"
 #include "tests/sim/world/resume.h"
 #include "tests/sim/world/world.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 
 enum { SEEDS = 150, STEPS = 250, BATCHES = 4096 };
 
@@ -317,12 +318,11 @@ start(void)
 	if (faulty && below(3) == 0)
 		sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + below(1000);
 	must(st_dir_open(&w.env, "/d", &meta, &dir, &how));
-	if (st_seglist_take_alarm(dir)) {
+	if (st_dir_take_alarm(dir)) {
 		rk_assert(shortened);
-		st_seglist_give_up(dir, rk_lit("t"), 0);
+		st_dir_give_up(dir, rk_lit("t"), 0);
 	}
 	shortened = false;
-	st_seglist_enable(dir);
 	st_dir_journal(dir, below(4) == 0 ? 0 : (uint32_t)below(100000));
 	enum rk_err err = st_log_open(dir, rk_lit("t"), 0, how.clean, &rules, &lg);
 	if (err == RK_NO_SPACE && faulty) { /* then not now */
@@ -337,6 +337,7 @@ start(void)
 	} else {
 		must(err);
 	}
+	st_log_claim(lg);
 	int64_t end = st_log_end(lg);
 	rk_assert(end >= floor_of && end <= model_end());
 	drop_from(end);
@@ -463,7 +464,7 @@ step(void)
 	else if (what < 180)
 		sim_run(&sim, sim.now_us + 10000000);
 	else if (what < 183)
-		rk_assert(st_points_busy(dir) || st_dir_save_later(dir) == RK_OK || faulty);
+		rk_assert(st_dir_save_later(dir) == RK_OK || faulty);
 	else if (what < 186)
 		rk_assert(st_dir_save(dir) == RK_OK || faulty);
 	else if (faulty && what > 196)

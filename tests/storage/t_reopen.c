@@ -335,9 +335,10 @@ START_TEST(gaps_outlive_the_cleanup_policy_and_the_checkpoints)
 	compact();
 	int left = check_log(70);
 	ck_assert_int_lt(left, 20);
+	st_dir_lower(dir, lg->entry, -1);
+	st_account_set(dir, lg->entry, ST_CLEANER, -1);
+	ok(st_manifest_settle(dir));
 	die();
-	ok(rk_path_remove(&w.env, "/d/recovery-point-offset-checkpoint"));
-	ok(rk_path_remove(&w.env, "/d/cleaner-offset-checkpoint"));
 	rules.compact = false;
 	start();
 	ck_assert_int_eq(check_log(70), left);
@@ -586,7 +587,8 @@ START_TEST(a_restart_finds_no_space_for_its_segment)
 
 	fill(10);
 	sync_all();
-	ok(st_log_restart_begins(lg));
+	st_log_cut_begins(lg);
+	ok(st_manifest_settle(dir));
 	sim_disk_faults(disk)->enospc = ALWAYS;
 	ck_assert_int_eq(st_log_restart(lg, 500), RK_NO_SPACE);
 	ck_assert(st_log_broken(lg) && !st_log_was_trimmed(lg));
@@ -617,14 +619,14 @@ START_TEST(a_restart_needs_no_room_for_preallocation)
 END_TEST
 
 /* The process may end between the old segments and the new one. Nothing could then tell the next start why. */
-START_TEST(a_restart_waits_for_room_for_its_marker)
+START_TEST(a_restart_waits_for_room_in_the_manifest)
 {
 	fill(10);
 	sync_all();
-	sim_disk_faults(disk)->enospc = ALWAYS;
+	sim_disk_faults(disk)->enospc_cow = ALWAYS;
 	ck_assert_int_eq(st_log_restart(lg, 500), RK_NO_SPACE);
 	ck_assert(!st_log_broken(lg));
-	sim_disk_faults(disk)->enospc = 0;
+	sim_disk_faults(disk)->enospc_cow = 0;
 	kill_and_start();
 	ck_assert_int_eq(check_log(10), 10);
 	ck_assert_uint_eq(dir->losses, 0);
@@ -637,10 +639,10 @@ START_TEST(a_restart_needs_no_room_for_its_start)
 	rules.tiered = rules.maybe_tiered = true;
 	fill(10);
 	sync_all();
-	sim_disk_faults(disk)->only = "/d/log-start-offset-checkpoint";
+	sim_disk_faults(disk)->only = "/d/rookery-manifest.0";
 	sim_disk_faults(disk)->enospc = ALWAYS;
 	ok(st_log_restart(lg, 500));
-	ck_assert_int_eq(st_log_start_kept(lg), 0);
+	ck_assert_int_eq(st_log_start_kept(lg), 500);
 	sim_disk_faults(disk)->enospc = 0;
 	kill_and_start();
 	ck_assert_int_eq(st_log_record_epoch(lg), -1);
@@ -692,7 +694,7 @@ main(void)
 	tcase_add_test(c, the_time_index_was_written_less_far_than_the_offset_index);
 	tcase_add_test(c, a_restart_finds_no_space_for_its_segment);
 	tcase_add_test(c, a_restart_needs_no_room_for_preallocation);
-	tcase_add_test(c, a_restart_waits_for_room_for_its_marker);
+	tcase_add_test(c, a_restart_waits_for_room_in_the_manifest);
 	tcase_add_test(c, a_restart_needs_no_room_for_its_start);
 	tcase_add_test(c, a_sync_installs_no_incomplete_epoch_checkpoint);
 	suite_add_tcase(s, c);

@@ -340,7 +340,7 @@ START_TEST(logs_that_are_idle_since_a_clean_stop_cost_little)
 	die(true);
 	open_all();
 	die(true);
-	ck_assert_uint_le(start(), 10 * 8192);
+	ck_assert_uint_le(start(), 10 * 8192 + ST_COPIES * (64 << 10));
 }
 END_TEST
 

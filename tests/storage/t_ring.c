@@ -216,7 +216,9 @@ START_TEST(a_full_ring_continues_too)
 	uint64_t secret = ring()->at.secret, last = ring()->at.last;
 
 	for (int crash = 0; crash < 3; crash++) {
-		restart_without_loss(true);
+		shelf_die(false);
+		sim_disk_crash_with(shelf.disk, 0, 0, SIM_DATA_LOST); /* so that the logs end with their copies */
+		ck_assert_int_eq(shelf_start(), 0);
 		st_journal_open(shelf.dir);
 		fill();
 		ck_assert_uint_eq(ring()->at.last, last);

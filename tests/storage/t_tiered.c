@@ -230,15 +230,22 @@ START_TEST(retention_without_copying_leaves_no_hole_after_a_crash)
 }
 END_TEST
 
+static void
+ignore(void *arg, struct st_log *l)
+{
+	(void)arg;
+	(void)l;
+}
+
 START_TEST(a_log_that_may_become_tiered_saves_its_start_before_it_deletes)
 {
 	rules.tiered = rules.uploads = false;
 	rules.retention_bytes = 1;
 	ok(st_log_sync_now(lg));
+	st_log_watch(lg, ignore, NULL);
 	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 0);
 	ck_assert(st_log_start(lg) == 20 && !st_log_cleans(lg));
-	st_dir_keep_starts(dir);
-	while (st_log_start_waits(lg))
+	while ((void)st_dir_flush(dir), st_log_start_waits(lg))
 		ck_assert(sim_run(&sim, INT64_MAX));
 	ck_assert(st_log_cleans(lg));
 	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 2 * 690);
@@ -272,9 +279,10 @@ START_TEST(a_full_disk_leaves_no_hole_after_remote_records)
 {
 	tier_first_segment();
 	ok(st_log_set_start(lg, 22));
-	sim_disk_faults(disk)->enospc = 1000000;
+	sim_disk_faults(disk)->enospc_cow = 1000000;
+	sim_disk_faults(disk)->only = "/d/rookery-manifest.0";
 	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 0);
-	sim_disk_faults(disk)->enospc = 0;
+	sim_disk_faults(disk)->enospc_cow = 0;
 	ck_assert_int_gt(st_log_clean(lg, 25, 1000), 0);
 	ck_assert_int_eq(st_log_start_kept(lg), 22);
 }

@@ -13,7 +13,7 @@
 #include "src/node/quorum/quorum.h"
 #include "storage/dir/dir.h"
 #include "storage/commit/ring.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 #include <fcntl.h>
 #include <ftw.h>
 #include <pwd.h>

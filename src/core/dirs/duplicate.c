@@ -5,7 +5,6 @@
  * only copy of acknowledged records, so it is set aside and never deleted. */
 #include "src/core/dirs/promised.h"
 #include "base/logging/rare.h"
-#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 
 struct tip {
@@ -29,7 +28,7 @@ tip_of(struct core_partition *p, uint8_t dir)
 	tip.end = st_log_end(log);
 	tip.readable = st_log_topic_id(log, &id) == RK_OK && tip.epoch != ST_EPOCH_UNREAD;
 	tip.foreign = tip.readable && !rk_uuid_eq(id, p->topic->id)
-	    && !(rk_uuid_zero(id) && st_inventory_has(c->dir[dir], p->topic->id, p->index));
+	    && !(rk_uuid_zero(id) && st_inventory_has(c->dir[dir], core_replica_id(p)));
 	(void)!st_log_close(log);
 	return tip;
 }
@@ -63,7 +62,6 @@ core_duplicate_resolve(struct core_partition *p, uint8_t dir)
 	/* Only the log that the metadata names is known to have everything that this broker acknowledged. */
 	if (p->told != stays && !other.foreign && (kept.epoch != other.epoch || kept.end != other.end))
 		st_pledge_break(c->dir[stays], "the two copies of a partition differ");
-	core_inventory_remove(p, goes);
 	if (st_dir_stray(c->dir[goes], p->topic->name, p->index) != RK_OK)
 		st_dir_fail(c->dir[goes], "a duplicate partition folder could not be renamed");
 	return second_stays;

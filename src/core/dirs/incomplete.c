@@ -2,7 +2,7 @@
 #include "src/core/dirs/incomplete.h"
 #include "base/logging/rare.h"
 #include "src/core/dirs/promised.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 #include "storage/dir/pledge.h"
 
 enum { PROBED_FILES = 512 }; /* in one call */
@@ -17,7 +17,7 @@ give_up(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
 		       : "Rebuilding it from the log's records.");
 	if (m->records)
 		st_pledge_break(d, "a log is incomplete");
-	st_seglist_give_up(d, p->topic->name, p->index);
+	st_dir_give_up(d, p->topic->name, p->index);
 	(void)!core_open(p, &log);
 }
 
@@ -55,7 +55,7 @@ examine(struct core_partition *p)
 	struct st_dir *d = core_of(p)->dir[p->dir];
 	struct st_missing m;
 
-	if (core_incomplete(p) || core_offline(p) || !st_seglist_missing(d, p->topic->name, p->index, &m))
+	if (core_incomplete(p) || core_offline(p) || !st_dir_missing(d, p->topic->name, p->index, &m))
 		return;
 	enum core_action action = core_apply(p, &(struct core_event){ .kind = CORE_ON_MISSING_FILES, .missing = {
 	    .records = m.records, .untouched = !core_of(p)->loaded && p->log == NULL,
@@ -82,7 +82,7 @@ core_incomplete_look(struct core *c)
 	bool alarm = false;
 
 	for (uint32_t d = 0; d < c->dirs; d++)
-		alarm |= st_seglist_take_alarm(c->dir[d]);
+		alarm |= st_dir_take_alarm(c->dir[d]);
 	for (struct core_topic *t = alarm ? core_topics_walk(c, NULL) : NULL; t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++)
 			if (t->partition[i] != NULL)
@@ -99,7 +99,7 @@ core_incomplete_probe(struct core *c)
 			return;
 		}
 		if (p->log != NULL)
-			files += st_seglist_probe(p->log);
+			files += st_log_probe(p->log);
 	}
 }
 
@@ -135,7 +135,6 @@ core_incomplete_set_aside(struct core_partition *p)
 	st_log_abandon(p->log);
 	p->log = NULL;
 	p->found = false;
-	core_inventory_remove(p, p->dir);
 	if (st_dir_stray(d, p->topic->name, p->index) != RK_OK)
 		st_dir_fail(d, "an incomplete partition folder could not be renamed");
 	core_dirs_tick(c);

@@ -1,4 +1,4 @@
-/* incomplete.h - replicas whose log lacks files (storage/dir/seglist.h). For the files of src/core only.
+/* incomplete.h - replicas whose log lacks files (storage/manifest/check.h). For the files of src/core only.
  *
  * A partition's only replica becomes read-only until an operator accepts the loss. Any other is replaced:
  *
@@ -7,7 +7,7 @@
  *	2. When another broker leads, its folder is renamed as a stray, and an empty replica follows that leader.
  *	3. The real directory is reported when the new replica has caught up and is not in the ELR.
  *
- * After a restart before step 2, the segment list shows the loss again. After a later one, the replica is an ordinary
+ * After a restart before step 2, the manifest shows the loss again. After a later one, the replica is an ordinary
  * follower: it is outside the ISR, and the broken pledge takes it out of the ELR. */
 #ifndef CORE_INCOMPLETE_H
 #define CORE_INCOMPLETE_H

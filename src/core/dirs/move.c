@@ -17,7 +17,6 @@
 #include "src/core/partition/offsets.h"
 #include "storage/dir/deletion.h"
 #include "src/core/dirs/promised.h"
-#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 #include "storage/log/retired.h"
 #include "storage/tiered/partial.h"
@@ -108,28 +107,14 @@ core_move_drop(struct core_partition *p)
 	core_cleaner_soon(c);
 }
 
-static bool
-note_elsewhere(const struct core_partition *p, struct st_dir *d)
-{
-	if (!st_inventory_add_elsewhere(d, p->topic->id, p->index))
-		return false;
-	if (rk_dir_sync(core_of(p)->env, st_dir_path(d)) != RK_OK)
-		st_dir_fail(d, "fsync failed after a move was cancelled");
-	return true;
-}
-
 /* For a partition that stays. The metadata may name the destination for a while yet. A start that cannot read the
  * source must then still know that the replica has records. */
 static void
 cancel(struct core_move *m)
 {
-	struct core_partition *p = m->p;
-	struct st_dir *d = core_of(p)->dir[m->dir];
-	bool failed = (m->near || p->told == m->dir) && !note_elsewhere(p, d);
-
-	core_move_drop(p);
-	if (failed) /* a full disk may have room now */
-		(void)note_elsewhere(p, d);
+	if (m->near || m->p->told == m->dir) /* after an error, it is written when the disk has room */
+		(void)!st_inventory_add_elsewhere(core_of(m->p)->dir[m->dir], core_replica_id(m->p));
+	core_move_drop(m->p);
 }
 
 /* A directory has failed: what was copied there is lost. What was copied from there stays for the next start. */
@@ -336,8 +321,7 @@ swap(struct core_move *m, struct st_log *old)
 
 	rk_assert(st_log_end(fresh) == st_log_end(old) && st_log_stable(fresh) == st_log_end(fresh));
 	enum rk_err err = st_log_set_start(m->log, st_log_start(old));
-	if (err == RK_OK)
-		err = core_inventory_add(p, m->dir);
+	st_log_claim(fresh);
 	if (err == RK_OK)
 		err = st_log_promote(fresh);
 	if (err != RK_OK)
@@ -355,7 +339,6 @@ swap(struct core_move *m, struct st_log *old)
 	m->log = NULL;
 	free_move(m);
 	core_watch(p);
-	core_inventory_remove(p, from);
 	remove_log(c, from, old);
 	core_cached_soon(c);
 	rk_say(RK_INFO, "Moved %s-%d to log directory %s from %s.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),

@@ -227,7 +227,7 @@ static bool
 is_elsewhere(const struct core *c, const struct core_partition *p)
 {
 	if (p->told < c->dirs)
-		return st_inventory_is_elsewhere(c->dir[p->told], p->topic->id, p->index);
+		return st_inventory_is_elsewhere(c->dir[p->told], core_replica_id(p));
 	return p->told == CORE_DIR_OTHER || p->told == CORE_DIR_LOST;
 }
 

@@ -3,61 +3,13 @@
 #include "src/core/dirs/promised.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
-#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
-#include "storage/dir/seglist.h"
-
-struct check {
-	struct core *core;
-	uint32_t done; /* the visit stamp of partitions that need no further look */
-	uint8_t dir;
-	uint32_t lost;
-	const struct core_partition *first_lost;
-};
-
-enum rk_err
-core_inventory_add(const struct core_partition *p, uint8_t dir)
-{
-	rk_assert(dir < core_of(p)->dirs);
-	return st_inventory_add(core_of(p)->dir[dir], p->topic->id, p->index);
-}
-
-void
-core_inventory_remove(const struct core_partition *p, uint8_t dir)
-{
-	rk_assert(dir < core_of(p)->dirs);
-	st_inventory_remove(core_of(p)->dir[dir], p->topic->id, p->index);
-}
+#include "storage/manifest/check.h"
 
 static bool
 has_folder(const struct core_partition *p)
 {
 	return p->found || p->log != NULL;
-}
-
-static void
-note_loss(struct check *k, struct core_partition *p, uint8_t dir)
-{
-	RK_RARE("inventory: the folder of a partition is missing");
-	st_pledge_break(k->core->dir[dir], "the folder of a partition is missing");
-	if (k->lost++ == 0)
-		k->first_lost = p;
-	p->visit = k->done;
-}
-
-/* The inventory alone shows whose journal has the folder's records, so it may change only after their recovery. */
-static void
-recover_moved(struct core_partition *p, struct st_dir *from)
-{
-	struct st_log *log;
-
-	RK_RARE("inventory: a folder was moved by hand after a crash");
-	st_pledge_break(from, "a partition's folder was moved to another directory after a crash");
-	if (core_open(p, &log) == RK_OK)
-		return;
-	/* That leaves the journal and both inventories as they are for the next start. */
-	st_dir_fail(from, "its journal has records of a partition whose folder was moved manually and could not be recovered");
-	core_fail(p, CORE_OFFLINE);
 }
 
 /* A folder that no log directory knew at a clean shutdown, as in the procedure for .cut files in doc/recovery.md. */
@@ -76,14 +28,14 @@ placed_by_operator(const struct core *c, const struct core_partition *p)
 /* For a folder that the inventory does not list for this topic. Without the topic's ID it may be left from an earlier
  * topic of the same name, whose first sync a power failure interrupted. */
 static void
-check_identity(struct check *k, struct core_partition *p)
+check_identity(struct core_partition *p)
 {
-	struct st_dir *d = k->core->dir[p->dir];
+	struct st_dir *d = core_of(p)->dir[p->dir];
 	struct st_found f;
 	struct rk_uuid id;
 	enum rk_err err = st_dir_topic_id(d, p->topic->name, p->index, &id);
 
-	if (err == RK_OK && (rk_uuid_eq(id, p->topic->id) || (rk_uuid_zero(id) && placed_by_operator(k->core, p))))
+	if (err == RK_OK && (rk_uuid_eq(id, p->topic->id) || (rk_uuid_zero(id) && placed_by_operator(core_of(p), p))))
 		return;
 	if (err != RK_OK) {
 		if (core_check_writable(p) == RK_OK)
@@ -106,29 +58,6 @@ check_identity(struct check *k, struct core_partition *p)
 	core_offsets_load(p, -1);
 }
 
-static void
-check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
-{
-	struct check *k = arg;
-	struct core_partition *p = core_partition(core_topic_of(k->core, topic_id), index);
-
-	if (p != NULL && p->found && !core_offline(p) && p->dir != k->dir
-	    && !st_inventory_has(k->core->dir[p->dir], topic_id, index))
-		check_identity(k, p); /* before recover_moved opens it */
-	if (p != NULL && core_offline(p))
-		return;
-	if (p != NULL && has_folder(p) && p->dir == k->dir) {
-		p->visit = k->done;
-		return;
-	}
-	if (p != NULL && !has_folder(p))
-		note_loss(k, p, k->dir); /* durably, before the evidence goes */
-	else if (p != NULL && !k->core->clean[k->dir]
-	    && st_inventory_moved(k->core->dir[k->dir], k->core->dir[p->dir], p->topic->name, topic_id, index))
-		recover_moved(p, k->core->dir[k->dir]);
-	st_inventory_remove(k->core->dir[k->dir], topic_id, index);
-}
-
 /* Whether the metadata places the replica in a real directory that this broker no longer has. */
 static bool
 directory_gone(const struct core_partition *p, const struct meta_view *view)
@@ -149,126 +78,94 @@ directory_gone(const struct core_partition *p, const struct meta_view *view)
 	return gone;
 }
 
-/* Evidence besides the inventory, which goes with its directory, and which Kafka and earlier releases do not keep. The
- * line of a deleted log stays for up to 100 ms, or longer on a full disk. It can then make this broker
+/* For a partition without a folder. The account of a log that was deleted just before a crash can make this broker
  * report a loss that did not happen. */
-static void
-check_absent(struct check *k, struct core_partition *p, const struct meta_view *view)
-{
-	struct core *c = k->core;
-	bool gone = directory_gone(p, view);
-	struct st_found f;
-
-	for (uint32_t d = 0; d < c->dirs && p->visit != k->done; d++)
-		if (!st_dir_failed(c->dir[d])
-		    && (gone || (st_dir_lookup(c->dir[d], p->topic->name, p->index, &f) && f.recovery_point > 0)))
-			note_loss(k, p, (uint8_t)d);
-}
-
-/* A folder that was moved by hand has no recovery point here, and has left one in its former directory. That stays on
- * disk until core_inventory_compare has seen the log, which may be in a later start. As in check_absent, the line of a
- * log that was just deleted can make this broker report a loss that did not happen. */
-static void
-keep_former_end(const struct core_partition *p)
-{
-	const struct core *c = core_of(p);
-	struct st_found f;
-
-	if (p->log != NULL || !(p->found || core_offline(p))
-	    || (p->found && st_dir_lookup(c->dir[p->dir], p->topic->name, p->index, &f) && f.recovery_point >= 0))
-		return;
-	for (uint32_t d = 0; d < c->dirs; d++)
-		st_dir_keep_missing(c->dir[d], p->topic->name, p->index);
-}
-
-void
-core_inventory_forget(const struct core_partition *p)
+static bool
+is_lost(const struct core_partition *p, const struct meta_view *view)
 {
 	struct core *c = core_of(p);
+	bool gone = directory_gone(p, view), lost = false;
 
-	for (uint32_t d = 0; d < c->dirs; d++) {
-		if (c->dirs > 1 && (has_folder(p) || core_offline(p)))
-			st_inventory_remove_elsewhere(c->dir[d], p->topic->id, p->index);
-		if (st_dir_take_missing(c->dir[d], p->topic->name, p->index) >= 0)
-			core_dirs_tick(c); /* writes the checkpoint */
-	}
-}
-
-void
-core_inventory_compare(const struct core_partition *p, struct st_log *log)
-{
-	const struct core *c = core_of(p);
-
-	for (uint32_t d = 0; d < c->dirs; d++) {
-		st_log_inherit_start(log, c->dir[d]);
-		int64_t former_end = st_dir_take_missing(c->dir[d], p->topic->name, p->index);
-		if (st_log_end(log) < former_end) {
-			RK_RARE("inventory: a folder was moved by hand without its end");
-			st_pledge_break(c->dir[p->dir], "a partition's folder was moved here without all its records");
-			rk_say(RK_ERROR, "%s-%d was moved from %s to %s. It ends at offset %" PRId64 ", but had been fsynced up to offset "
-			    "%" PRId64 ". If another replica has the records in between, they are replicated again. If not, keep the "
-			    "original folder and recover them through a new topic; do not copy it over this log, which accepts new "
-			    "records.", p->topic->name.at, p->index, st_dir_path(c->dir[d]), st_dir_path(c->dir[p->dir]),
-			    st_log_end(log), former_end);
+	for (uint32_t d = 0; d < c->dirs; d++)
+		if (!st_dir_failed(c->dir[d]) && ((gone && !lost) || st_inventory_expects(c->dir[d], core_replica_id(p)))) {
+			RK_RARE("inventory: the folder of a partition is missing");
+			st_pledge_break(c->dir[d], "the folder of a partition is missing");
+			lost = true;
 		}
-	}
+	return lost;
 }
 
-/* False: the folder could not be added to the inventory, and the checkpoints have to show its loss. */
-static bool
-adopt(struct core_partition *p)
+/* The folder is not listed in its directory. Only the inventory of its former one shows whose journal has its records,
+ * so that may change only after their recovery. */
+static void
+look_for_origin(struct core_partition *p)
 {
-	struct st_dir *d = core_of(p)->dir[p->dir];
-	enum rk_err err = core_inventory_add(p, p->dir);
-	struct rk_uuid id;
+	struct core *c = core_of(p);
+	struct st_replica id = core_replica_id(p);
+	struct st_missing missing;
+	struct st_log *log;
+	bool known = st_inventory_expects(c->dir[p->dir], id);
+	uint32_t d = 0;
 
-	if (err == RK_OK || (st_dir_topic_id(d, p->topic->name, p->index, &id) == RK_OK && !rk_uuid_zero(id)))
-		return err == RK_OK;
-	/* Nothing would identify the folder at the next start, which would set it aside with any records added by then. */
-	rk_say(RK_ERROR, "The folder of %s-%d in %s has no topic ID, and cannot be registered (%s). The partition is "
-	    "offline on this broker. Free some space or repair the disk, then restart the node.", p->topic->name.at,
-	    p->index, st_dir_path(d), rk_err_text(err));
+	while (d < c->dirs && (d == p->dir || !(known ? st_inventory_has : st_inventory_expects)(c->dir[d], id)))
+		d++;
+	if (d == c->dirs || p->log != NULL)
+		return;
+	st_inventory_move(c->dir[d], c->dir[p->dir], id);
+	if (!c->clean[d]) {
+		RK_RARE("inventory: a folder was moved by hand after a crash");
+		st_pledge_break(c->dir[d], "a partition's folder was moved to another directory after a crash");
+	}
+	if (st_dir_missing(c->dir[p->dir], id.topic, id.partition, &missing) || core_open(p, &log) == RK_OK || c->clean[d])
+		return;
+	/* That leaves the journal and both inventories as they are for the next start. */
+	st_dir_fail(c->dir[d], "its journal has records of a partition whose folder was moved manually and could not be "
+	    "recovered");
 	core_fail(p, CORE_OFFLINE);
-	core_place(p);
-	return false;
+}
+
+/* True if the partition has lost its folder. */
+static bool
+check_partition(struct core_partition *p, const struct meta_view *view)
+{
+	struct core *c = core_of(p);
+	struct st_replica id = core_replica_id(p);
+
+	if (has_folder(p) && !core_offline(p) && !st_inventory_has(c->dir[p->dir], id)) {
+		if (p->found)
+			check_identity(p);
+		if (has_folder(p) && !core_offline(p))
+			look_for_origin(p);
+	}
+	if (core_offline(p)) {
+		for (uint32_t d = 0; d < c->dirs; d++)
+			st_inventory_keep(c->dir[d], id);
+		core_place(p);
+	} else if (has_folder(p)) {
+		st_import_segments(c->dir[p->dir], id.topic, id.partition, &p->topic->rules);
+		st_inventory_add(c->dir[p->dir], id);
+	}
+	return !core_offline(p) && !has_folder(p) && is_lost(p, view);
 }
 
 void
 core_inventory_check(struct core *c, const struct meta_view *view)
 {
-	struct check k = {.core = c, .done = core_visit(c)};
-	uint64_t added = 0;
+	const struct core_partition *first_lost = NULL;
+	uint32_t lost = 0;
+	bool saved = true;
 
 	rk_assert(c->magic == CORE_MAGIC && !c->loaded);
-	for (k.dir = 0; k.dir < c->dirs; k.dir++)
-		if (!st_dir_failed(c->dir[k.dir]) && st_inventory_each(c->dir[k.dir], check_entry, &k) != RK_OK)
-			st_pledge_break(c->dir[k.dir], "the directory cannot be listed");
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
-		for (uint32_t i = 0; i < t->partitions; i++) {
-			struct core_partition *p = t->partition[i];
-			if (p == NULL)
-				continue;
-			if (p->found && !core_offline(p) && p->visit != k.done)
-				check_identity(&k, p);
-			keep_former_end(p);
-			if (core_offline(p))
-				core_place(p);
-			else if (p->found)
-				st_seglist_adopt(c->dir[p->dir], t->name, p->index, &t->rules);
-			if (core_offline(p) || p->visit == k.done)
-				continue;
-			if (!has_folder(p))
-				check_absent(&k, p, view);
-			else if (adopt(p))
-				added |= UINT64_C(1) << p->dir;
-		}
+		for (uint32_t i = 0; i < t->partitions; i++)
+			if (t->partition[i] != NULL && check_partition(t->partition[i], view) && lost++ == 0)
+				first_lost = t->partition[i];
 	for (uint32_t d = 0; d < c->dirs; d++)
-		if ((added >> d & 1) != 0 && rk_dir_sync(c->env, st_dir_path(c->dir[d])) == RK_KAFKA_STORAGE_ERROR)
-			st_dir_fail(c->dir[d], "fsync of the directory failed");
-	for (uint32_t d = 0; d < c->dirs; d++) /* any loss has been recorded durably */
-		st_dir_drop_missing(c->dir[d]);
-	if (k.lost > 0)
+		saved &= st_dir_failed(c->dir[d]) || st_dir_save(c->dir[d]) == RK_OK;
+	for (uint32_t d = 0; saved && d < c->dirs; d++) /* every loss and every move has been recorded durably */
+		st_inventory_prune(c->dir[d]);
+	if (lost > 0)
 		rk_say(RK_WARN, "The folders of %" PRIu32 " partitions (the first is %s-%d) are missing from all directories of "
 		    "log.dirs. These replicas start empty, and are replicated again if another broker has the data. If the folders "
-		    "still exist, stop this broker and put them back.", k.lost, k.first_lost->topic->name.at, k.first_lost->index);
+		    "still exist, stop this broker and put them back.", lost, first_lost->topic->name.at, first_lost->index);
 }

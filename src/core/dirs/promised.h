@@ -3,18 +3,18 @@
 #ifndef CORE_PROMISED_H
 #define CORE_PROMISED_H
 #include "src/core/inside.h"
+#include "storage/dir/inventory.h"
 
 /* --- promised.c: folders and directories that are gone */
-/* Records that the partition has a folder in that directory. Durable with the directory's next sync. */
-rk_must_use enum rk_err core_inventory_add(const struct core_partition *, uint8_t dir);
-void core_inventory_remove(const struct core_partition *, uint8_t dir); /* before the broker removes the folder */
+static inline struct st_replica
+core_replica_id(const struct core_partition *p)
+{
+	return (struct st_replica){p->topic->name, p->topic->id, p->index};
+}
+
 /* At start, when all directories are listed: breaks the pledge if a replica's folder or directory is gone, and brings
  * the inventory up to date. Waits. */
 void core_inventory_check(struct core *, const struct meta_view *);
-/* When a log is opened: breaks the pledge if its folder was moved by hand, and ended later before. A complete log
- * keeps its start offset. May wait. */
-void core_inventory_compare(const struct core_partition *, struct st_log *);
-void core_inventory_forget(const struct core_partition *); /* the replica is removed, perhaps before that comparison */
 
 /* --- place.c */
 /* Before the folder's log is opened. If it cannot be written, takes the replica offline and has the controller told. */

@@ -54,7 +54,6 @@ set_aside(struct core_partition *p, struct st_log *log)
 	    "The folder of %s-%d in %s has the topic ID of another topic with the same name. Renaming it to end in -stray.",
 	    p->topic->name.at, p->index, st_dir_path(d));
 	enum rk_err err = st_log_close(log);
-	core_inventory_remove(p, p->dir);
 	enum rk_err stray = st_dir_stray(d, p->topic->name, p->index);
 	p->found = false;
 	core_offsets_load(p, -1);
@@ -89,8 +88,6 @@ take_opened(struct core_partition *p, struct st_log *log, enum rk_err err, uint3
 	/* core_inventory_check has left only folders that the inventory lists for this topic. */
 	if (err == RK_OK && !rk_uuid_zero(id) && !rk_uuid_eq(id, p->topic->id))
 		st_pledge_break(c->dir[p->dir], "a partition's folder was replaced by that of another topic");
-	else if (err == RK_OK)
-		core_inventory_compare(p, log);
 	/* The controller may count on this replica by now. Only a failed directory tells it otherwise. */
 	if (c->loaded && p->replicas > 1 && st_pledge_losses(c->dir[p->dir]) != losses) {
 		st_log_free(log);
@@ -204,12 +201,6 @@ core_log_for_write(struct core_partition *p, struct st_log **log)
 	rk_assert(!p->found && p->high == 0);
 	err = st_log_create(
 	    c->dir[p->dir], p->topic->name, p->index, p->topic->id, &p->topic->rules, log);
-	if (err == RK_OK && (err = core_inventory_add(p, p->dir)) != RK_OK) {
-		if (st_log_delete(*log) != RK_OK)
-			st_log_free(*log);
-		*log = NULL;
-		core_dirs_tick(c);
-	}
 	if (err != RK_OK) {
 		rk_say(RK_ERROR,
 		    "Failed to create the folder of %s-%d in %s (%s). Produce requests to the partition are rejected. Check the disk "
@@ -218,6 +209,7 @@ core_log_for_write(struct core_partition *p, struct st_log **log)
 	}
 	rk_assert(st_log_end(*log) == 0 && st_log_start(*log) == 0);
 	rk_assert(st_log_dir(*log) == c->dir[p->dir]);
+	st_log_claim(*log);
 	p->log = *log;
 	core_watch(p);
 	core_clean_soon(c);

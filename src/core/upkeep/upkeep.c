@@ -11,7 +11,7 @@
 #include "src/core/dirs/promised.h"
 #include "src/core/dirs/incomplete.h"
 #include "storage/commit/progress.h"
-#include "storage/dir/seglist.h"
+#include "storage/manifest/check.h"
 
 enum { CLEAN_STEP_MS = 25, ALL_MS = 60000 };
 
@@ -19,26 +19,20 @@ static void
 complain(struct core *c, uint32_t dir, enum rk_err err)
 {
 	rk_say(RK_ERROR,
-	    "Failed to write a checkpoint file in %s (%s). Check the disk and its free space.",
+	    "Failed to write the manifest in %s (%s). Check the disk and its free space.",
 	    st_dir_path(c->dir[dir]), rk_err_name(err));
 }
 
-/* High watermarks of the partitions of one directory; of a log not opened, as the checkpoint had
- * it. */
-static struct st_points *
-highs(struct core *c, uint32_t dir)
+/* Of a log that was not opened, the high watermark is as the manifest had it. */
+static void
+note_highs(struct core *c)
 {
-	struct st_points *to = st_points_begin(c->dir[dir], ST_HIGH_WATERMARK);
-
-	rk_assert(dir < c->dirs);
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
-	     t = core_topics_walk(c, t))
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p != NULL && p->dir == dir && (p->log != NULL || p->found))
-				st_points_add(to, t->name, p->index, p->high);
+			if (p != NULL && (p->log != NULL || p->found))
+				st_dir_set_high(c->dir[p->dir], t->name, p->index, p->high);
 		}
-	return to;
 }
 
 enum rk_err
@@ -47,35 +41,17 @@ core_points_write(struct core *c)
 	enum rk_err worst = RK_OK;
 
 	rk_assert(c->magic == CORE_MAGIC);
+	note_highs(c);
 	for (uint32_t d = 0; c->loaded && d < c->dirs; d++) {
 		if (st_dir_failed(c->dir[d]))
 			continue;
-		enum rk_err err = st_points_end(highs(c, d));
-		if (err == RK_OK)
-			err = st_dir_save(c->dir[d]);
+		enum rk_err err = st_dir_save(c->dir[d]);
 		if (err == RK_OK)
 			continue;
 		complain(c, d, err);
 		worst = err;
 	}
 	return worst;
-}
-
-/* The high watermarks; all: recovery points and log starts as well. False: a slow disk has not taken the last yet. */
-static bool
-write_later(struct core *c, uint32_t dir, bool all)
-{
-	rk_assert(c->loaded && dir < c->dirs);
-	if (st_dir_failed(c->dir[dir]))
-		return true;
-	if (st_points_busy(c->dir[dir]) || st_dir_is_stalled(c->dir[dir]))
-		return false;
-	enum rk_err err = st_points_later(c->dir[dir], ST_HIGH_WATERMARK, highs(c, dir));
-	if (err == RK_OK && all)
-		err = st_dir_save_later(c->dir[dir]);
-	if (err != RK_OK)
-		complain(c, dir, err);
-	return true;
 }
 
 /* Log starts may be on stable storage now, which leaders may wait to hear. */
@@ -97,15 +73,21 @@ fire_points(struct rk_timer *timer, int64_t now_ms)
 	rk_assert(c->magic == CORE_MAGIC && c->loaded);
 	c->points_soon = false;
 	core_incomplete_probe(c);
-	bool all = now_ms - c->all_points_ms >= ALL_MS, taken = true;
-	for (uint32_t d = 0; d < c->dirs; d++)
-		taken = write_later(c, d, all) && taken;
-	if (all) {
-		c->all_points_ms = now_ms;
-		tell_starts(c);
-	}
-	if (!all || !taken) /* the rest follows, changed or not */
+	note_highs(c);
+	if (now_ms - c->all_points_ms < ALL_MS) { /* the recovery points follow, changed or not */
 		rk_timer_set(c->timers, timer, c->all_points_ms + ALL_MS);
+		return;
+	}
+	c->all_points_ms = now_ms;
+	for (uint32_t d = 0; d < c->dirs; d++) {
+		enum rk_err err = st_dir_failed(c->dir[d]) ? RK_OK : st_dir_is_stalled(c->dir[d]) ? RK_REQUEST_TIMED_OUT
+												: st_dir_save_later(c->dir[d]);
+		if (err != RK_OK)
+			rk_timer_set(c->timers, timer, now_ms + ALL_MS);
+		if (err != RK_OK && err != RK_REQUEST_TIMED_OUT)
+			complain(c, d, err);
+	}
+	tell_starts(c);
 }
 
 /* --- retention and the expiration of producers */
@@ -144,7 +126,7 @@ clean_one(struct core *c, struct core_partition *p)
 	if (p->mirror != NULL && !c->stopping && !c->configs_outdated)
 		(void)core_raise_start(p, core_mirror_retained_start(p), CORE_DELETE_SEGMENTS);
 	core_apply_retention(p);
-	(void)st_seglist_probe(log);
+	(void)st_log_probe(log);
 	/* A closed log forgets the transactions whose markers are above the high watermark. A waiting fetch would
 	 * open all its logs again in one turn, to build its response. */
 	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && rk_list_empty(&p->fetches))

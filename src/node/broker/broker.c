@@ -131,8 +131,6 @@ node_broker_turn(struct node *n)
 		b->phase = STANDING;
 		node_broker_beat_now(b);
 	}
-	if (b->phase == IN)
-		node_pledge_restore(n);
 	if (b->phase == IN && b->next.at_ms == INT64_MAX && !node_ask_busy(&b->beat)) {
 		if (!node_active_is(n))
 			node_broker_beat_now(b); /* it was the active controller until now */

@@ -26,8 +26,6 @@ void node_broker_free(struct node *);
 int64_t node_pledge_renew(struct node *, int64_t clean, bool asks);
 /* Before it does anything as that incarnation: no other process takes the name from now on. Waits. */
 void node_pledge_begin(struct node *);
-/* While it serves: writes the pledges for which the disk had no space. */
-void node_pledge_restore(struct node *);
 /* The logs were looked at since, and something that was promised is not there. */
 bool node_pledge_broken(const struct node *);
 

@@ -217,19 +217,6 @@ identify_metadata(struct node *n, const struct node_disks *d)
 	return false;
 }
 
-/* Before the takeover is committed, so that a crash repeats it. */
-static bool
-keep_gaps(struct node *n)
-{
-	enum rk_err err = st_dirs_keep_gaps(n->dir, n->dir_opened, n->dirs, n->kafkas->there);
-
-	if (err != RK_OK)
-		rk_say(RK_FATAL, "Failed to write to a partition directory that was moved between log directories "
-		    "(%s). No data is lost. Check the disks, their free space and the permissions, and start again.",
-		    rk_err_text(err));
-	return err == RK_OK;
-}
-
 /* The next of log.dirs. One whose disk fails is offline, if it can be spared. */
 static bool
 open_dir(struct node *n, const struct node_disks *d, struct st_meta *m)
@@ -239,7 +226,7 @@ open_dir(struct node *n, const struct node_disks *d, struct st_meta *m)
 	enum rk_err err = m->version < 0 ? RK_KAFKA_STORAGE_ERROR : identify(n, path, m);
 
 	if (err == RK_OK)
-		err = st_dir_open(n->env, path, m, &n->dir[n->dirs], how);
+		err = (n->kafkas->there ? st_dir_take_over : st_dir_open)(n->env, path, m, &n->dir[n->dirs], how);
 	if (err == RK_OK) {
 		st_dir_journal(n->dir[n->dirs++], (uint32_t)n->conf->rookery_journal_max_bytes);
 		return true;
@@ -290,7 +277,7 @@ node_disks_open(struct node *n)
 	while (good && n->dirs < d.dirs.count)
 		good = open_dir(n, &d, &meta[n->dirs]);
 	rk_mem_put(meta);
-	return good && last_life(n, &n->previous_epoch) && keep_gaps(n);
+	return good && last_life(n, &n->previous_epoch);
 }
 
 void

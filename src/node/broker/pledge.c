@@ -82,21 +82,28 @@ asker(struct node *n, struct rk_uuid last)
 	return found;
 }
 
+static void
+give(const struct node *n, struct st_dir *d, struct rk_uuid since, bool asks)
+{
+	if (st_pledge_give(d, since, n->broker_incarnation, asks) != RK_OK)
+		rk_say(RK_WARN, "%s: failed to store this broker's incarnation ID. Until that succeeds, a crash counts as a loss of "
+		    "records. Check the disk and its free space.", st_dir_path(d));
+}
+
 int64_t
 node_pledge_renew(struct node *n, int64_t clean, bool asks)
 {
 	struct node_seen last = node_broker_seen(n, n->conf->node_id);
 	struct rk_uuid none = { { 0 } };
-	bool missing = directory_missing(n), holds = last.epoch >= 0 && !missing, rebooted = false;
+	bool missing = directory_missing(n), holds = last.epoch >= 0 && !missing;
 	int64_t previous = missing ? -1 : clean;
 
 	rk_assert(!rk_uuid_zero(n->broker_incarnation) && !rk_uuid_eq(last.incarnation, n->broker_incarnation));
 	for (uint32_t i = 0; i < n->dirs; i++)
 		if (!st_dir_failed(n->dir[i]))
-			holds = holds && st_pledge_holds(n->dir[i], last.incarnation, &rebooted);
+			holds = holds && st_pledge_holds(n->dir[i], last.incarnation);
 	if (holds && clean < 0 && !alone(n)) {
-		rk_say(RK_INFO, "The last shutdown was unclean, but no acknowledged records were lost%s.",
-		    rebooted ? "" : " (the machine did not reboot)");
+		rk_say(RK_INFO, "The last shutdown was unclean, but no acknowledged records were lost.");
 		previous = last.epoch;
 		n->crashed_intact = true;
 	}
@@ -106,11 +113,8 @@ node_pledge_renew(struct node *n, int64_t clean, bool asks)
 		n->broker_incarnation = before;
 	}
 	for (uint32_t i = 0; i < n->dirs; i++)
-		if (!st_dir_failed(n->dir[i])
-		    && st_pledge_give(n->dir[i], holds ? last.incarnation : none, n->broker_incarnation, asks) != RK_OK)
-			rk_say(RK_WARN, "%s: failed to store this broker's incarnation ID. After a crash, the broker "
-			    "will be treated as having lost records. Check the disk and its free space.",
-			    st_dir_path(n->dir[i]));
+		if (!st_dir_failed(n->dir[i]))
+			give(n, n->dir[i], holds ? last.incarnation : none, asks);
 	return previous;
 }
 
@@ -120,19 +124,9 @@ node_pledge_begin(struct node *n)
 	for (uint32_t i = 0; i < n->dirs; i++) {
 		struct st_dir *d = n->dir[i];
 		/* A loss found before the broker serves is covered by this registration (node_broker_takes_back). */
-		if (st_dir_failed(d) || (st_pledge_broken(d) ? n->ready : rk_uuid_zero(st_pledge_asker(d))))
-			continue;
-		enum rk_err err = st_pledge_give(d, n->broker_incarnation, n->broker_incarnation, false);
-		if (err != RK_OK && (err != RK_NO_SPACE || !st_pledge_remove(d, err)))
-			st_pledge_break(d, "failed to store this broker's registration");
+		if (!st_dir_failed(d) && (st_pledge_broken(d) ? !n->ready : !rk_uuid_zero(st_pledge_asker(d))))
+			give(n, d, n->broker_incarnation, false);
 	}
-}
-
-void
-node_pledge_restore(struct node *n)
-{
-	for (uint32_t i = 0; i < n->dirs; i++)
-		st_pledge_restore(n->dir[i], n->broker_incarnation);
 }
 
 bool

@@ -109,8 +109,8 @@ class Run:
         return True
 
     def exhaust(self, path):
-        """Lets the background write after the first records pass, so that the next failed write is to this file."""
-        assert until(lambda: os.path.exists(os.path.join(self.node.data, "rookery-segments")))
+        """Lets the background writes after the start pass, so that the next failed write is to this file."""
+        assert until(lambda: os.path.exists(os.path.join(self.node.data, "cleaner-offset-checkpoint")))
         self.disk.exhaust(path)
 
     def restart(self, what):

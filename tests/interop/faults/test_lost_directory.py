@@ -197,8 +197,8 @@ def test_folder(p):
     p.one_returns_first(leads=False)
 
 
-def pledge_is_older(p, seconds):
-    return time.time() > os.stat(os.path.join(p.dirs[1], ".rookery-pledge")).st_mtime + seconds
+def manifest_is_older(p, seconds):
+    return time.time() > os.stat(os.path.join(p.dirs[1], "rookery-manifest.0")).st_mtime + seconds
 
 
 @pytest.mark.parametrize("topic, age", [pytest.param("chmod", 0, id="early"),
@@ -208,7 +208,7 @@ def test_chmod(p, topic, age):
     p.create(topic)
     p.produce()
     p.one.kill()
-    wait("the pledge is old enough", lambda: pledge_is_older(p, age))
+    wait("the manifest is old enough", lambda: manifest_is_older(p, age))
     sh("chown", "-R", ":1000", *p.dirs)
     sh("chmod", "-R", "g+rwX", *p.dirs)
     p.one_returns_first(leads=True)
@@ -224,7 +224,7 @@ def test_restore(p):
     p.one.resume()
     p.produce()
     p.one.kill()
-    wait("file times can tell the copy from the original", lambda: pledge_is_older(p, 1.1))
+    wait("file times can tell the copy from the original", lambda: manifest_is_older(p, 1.1))
     shutil.rmtree(p.dirs[1])
     sh("cp", "-a", copy, p.dirs[1])
     sh("sync", "-f", p.dirs[1])

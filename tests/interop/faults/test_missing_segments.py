@@ -90,11 +90,11 @@ def test_broker_that_was_stopped_last_is_repaired(start_cluster):
     assert "broker 1 lacks committed records, so broker 2 is elected" in c[3].words()
 
 
-def test_oldest_segments_are_removed_with_the_list(start_cluster):
+def test_oldest_segments_are_removed_with_the_manifest(start_cluster):
     c = start_cluster(flat=True, lines=["broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500"])
     fill(c)
     assert c[1].term() == 0
-    for pattern in "rookery-segments", ".rookery-log.segments*", f"t-0/{0:020}.*", f"t-0/{1:020}.*":
+    for pattern in "rookery-manifest.*", f"t-0/{0:020}.*", f"t-0/{1:020}.*":
         for path in list(Path(c[1].data).glob(pattern)):
             path.unlink()
     assert c[1].start(PATIENCE)

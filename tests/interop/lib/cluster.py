@@ -167,6 +167,11 @@ class Member:
             self.server.terminate()
         self.asked = True
 
+    def remove_manifest(self):
+        """Of a stopped node, so that its next start believes Kafka's files."""
+        for copy in 0, 1:
+            os.unlink(f"{self.data}/rookery-manifest.{copy}")
+
     def term(self, seconds=90):
         """SIGTERM: its exit status, None when it did not end in time and was killed."""
         if not self.runs():

@@ -137,7 +137,7 @@ __wrap_st_log_roll(struct st_log *l, int64_t base)
 {
 	struct cl_node *n = cl_aim && !cl_mirror && !cl_tier ? rk_of(st_log_env(l), struct cl_node, w.env) : NULL;
 
-	if (n != NULL && l->hot->preallocated && !n->cl->plan.caching && percent(n->cl, 30))
+	if (n != NULL && l->entry->preallocated && !n->cl->plan.caching && percent(n->cl, 30))
 		cl_after(n->cl, sim_below(n->cl->sim, MS), cut_power, n);
 	return __real_st_log_roll(l, base);
 }

@@ -8,8 +8,8 @@
  *	after a power failure                   a flipped bit in a page that has an intact batch behind it
  *	after a clean stop                      a missing or shortened last segment, also in a folder that is moved by hand
  *
- * The segment list is lost too, because it would hide that evidence. With --segments it stays, and any segment that it
- * lists is removed or shortened. cl_damage.c damages the segments below the recovery point, for the scrub. */
+ * With --segments, any segment that the manifest lists is removed or shortened. On every seed, a copy of the manifest
+ * can be damaged. cl_damage.c damages the segments below the recovery point, for the scrub. */
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "src/core/inside.h"
 #include "src/node/inside.h"
@@ -17,7 +17,7 @@
 #include "storage/log/log_in.h"
 #include "tests/sim/world/stream.h"
 
-enum { TEXT_MAX = 1 << 16, SECTOR = 512, LENGTH_AT = 8, MAGIC_AT = 16, TRIES = 20 };
+enum { SECTOR = 512, LENGTH_AT = 8, MAGIC_AT = 16, TRIES = 20 };
 enum kind { FLIP, FLIP_LENGTH, ZERO_BLOCK, ZERO_TAIL, SHORTEN, REMOVE, KINDS };
 
 struct target { /* a batch */
@@ -41,43 +41,97 @@ struct replica {
 	struct target target;
 };
 
-/* The text of a file in the log directory; NULL: there is none. */
-static const char *
-read_text(const struct replica *r, const char *name)
-{
-	static char text[TEXT_MAX];
-	struct sim_inode *inode;
-	char path[200];
+/* --- reading a stopped node's manifest, without faults and without a trace in the run */
 
-	snprintf(path, sizeof path, "%s/%s", r->dir, name);
-	if (sim_disk_open(r->node->disk, path, RK_OPEN_READ, &inode) != RK_OK)
-		return NULL;
-	uint32_t size = (uint32_t)rk_min(sim_inode_size(inode), sizeof text - 1);
-	text[sim_inode_peek(inode, false, 0, text, size) ? size : 0] = '\0';
-	sim_inode_drop(r->node->disk, inode);
-	return text;
+struct reader {
+	struct rk_env env;
+	struct sim_disk *disk;
+};
+
+struct peeked {
+	struct rk_file file;
+	struct sim_inode *inode;
+};
+
+static enum rk_err
+peek_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **out)
+{
+	struct sim_inode *inode;
+	enum rk_err err = sim_disk_open(rk_of(e, struct reader, env)->disk, path, how, &inode);
+
+	rk_assert(how == RK_OPEN_READ);
+	if (err != RK_OK)
+		return err;
+	struct peeked *f = rk_new(struct peeked);
+	*f = (struct peeked){{.env = e}, inode};
+	*out = &f->file;
+	return RK_OK;
+}
+
+static void
+peek_drop(struct rk_file *f)
+{
+	sim_inode_drop(rk_of(f->env, struct reader, env)->disk, rk_of(f, struct peeked, file)->inode);
+	rk_mem_put(rk_of(f, struct peeked, file));
+}
+
+static enum rk_err
+peek_size(struct rk_file *f, uint64_t *size)
+{
+	*size = sim_inode_size(rk_of(f, struct peeked, file)->inode);
+	return RK_OK;
+}
+
+static enum rk_err
+peek_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
+{
+	return sim_inode_peek(rk_of(f, struct peeked, file)->inode, false, pos, to, len) ? RK_OK : RK_NOT_FOUND;
+}
+
+static enum rk_err
+peek_list(struct rk_env *e, const char *path, rk_entry *fn, void *arg)
+{
+	return sim_disk_list(rk_of(e, struct reader, env)->disk, path, fn, arg);
 }
 
 static int64_t
-checkpoint(const struct replica *r, const char *name)
+no_time(struct rk_env *e)
 {
-	const char *text = read_text(r, name);
-	char line[64];
-
-	snprintf(line, sizeof line, "\n%s %d ", r->part->topic->name, r->part->index);
-	const char *at = text == NULL ? NULL : strstr(text, line);
-	return at == NULL ? -1 : strtoll(at + strlen(line), NULL, 10);
+	(void)e;
+	return 0;
 }
 
-/* The last process had recovered its logs, and the machine has been running since. */
+/* Calls fn with the partition's account. False: it has none. */
 static bool
-same_boot(const struct replica *r)
+with_account(struct replica *r, void (*fn)(struct replica *, const struct st_dir *, const struct st_entry *))
 {
-	const char *text = read_text(r, ".rookery-pledge");
+	static const struct rk_world calls = {.now_ms = no_time, .file_open = peek_open, .file_drop = peek_drop,
+	    .file_size = peek_size, .file_read = peek_read, .dir_list = peek_list};
+	struct reader reader = {{.world = &calls}, r->node->disk};
+	struct st_dir *d;
+	const struct st_entry *e = st_dir_inspect(&reader.env, r->dir, ST_LOAD_READ_ONLY, &d) != RK_OK ? NULL
+	    : st_dir_entry(d, rk_str_of(r->part->topic->name), r->part->index, false);
+
+	if (e != NULL)
+		fn(r, d, e);
+	st_dir_close(d);
+	return e != NULL;
+}
+
+/* --- damage to the newest batches */
+
+static void
+take_account(struct replica *r, const struct st_dir *d, const struct st_entry *e)
+{
 	char boot[24];
 
-	snprintf(boot, sizeof boot, " boot%u ", sim_disk_crashes(r->node->disk));
-	return text != NULL && strstr(text, boot) != NULL && strstr(text, " torn") == NULL;
+	snprintf(boot, sizeof boot, "boot%u", sim_disk_crashes(r->node->disk));
+	r->recovery_point = e->recovery;
+	r->high = e->high;
+	r->preallocated = e->preallocated;
+	r->clean = d->was_clean && e->recovery >= 0;
+	/* The last process had recovered its logs, and the machine has been running since. */
+	r->killed = d->manifest->state.boot == st_pledge_boot(rk_str_of(boot)) && !d->manifest->state.torn;
 }
 
 /* The size of the valid batch at pos; 0: there is none. */
@@ -108,7 +162,6 @@ visit_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	uint64_t pos = 0, last_pos = 0;
 
 	r->journaled |= strstr(suffix, ST_TAG_SUFFIX) != NULL;
-	r->preallocated |= strcmp(suffix, ST_PREALLOCATED_SUFFIX) == 0;
 	if (strcmp(suffix, ".log") != 0)
 		return;
 	r->first_segment = rk_min(r->first_segment, segment);
@@ -144,10 +197,8 @@ find_target(struct replica *r)
 		return false;
 	r->dir = first ? n->data : n->second;
 	(void)has_folder(n, r->dir, r->part, r->folder);
-	r->recovery_point = checkpoint(r, "recovery-point-offset-checkpoint");
-	r->high = checkpoint(r, "replication-offset-checkpoint");
-	r->clean = read_text(r, ".kafka_cleanshutdown") != NULL && r->recovery_point >= 0;
-	r->killed = same_boot(r);
+	if (!with_account(r, take_account))
+		return false;
 	r->from = r->clean ? 0 : r->recovery_point;
 	r->below = sim_chance(sim, 400000) ? r->high : INT64_MAX;
 	if (r->clean || sim_chance(sim, 300000)) { /* the very last batches */
@@ -224,28 +275,17 @@ damage(struct replica *r, enum kind kind)
 }
 
 /* An operator moves the damaged folder to the other log directory. */
-static bool
+static void
 move_by_hand(const struct replica *r)
 {
 	struct cl_node *n = r->node;
 	char to[160];
 
 	if (!r->clean || n->second[0] == '\0' || n->unlisted != NULL)
-		return false;
+		return;
 	(void)has_folder(n, r->dir == n->data ? n->second : n->data, r->part, to);
-	if (!sim_disk_move(n->disk, r->folder, to))
-		return false;
-	cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
-	return true;
-}
-
-static void
-lose_segment_list(const struct replica *r)
-{
-	char path[200];
-
-	snprintf(path, sizeof path, "%s/rookery-segments", r->dir);
-	(void)sim_disk_shorten(r->node->disk, path, 0);
+	if (sim_disk_move(n->disk, r->folder, to))
+		cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
 }
 
 void
@@ -260,8 +300,7 @@ cl_corrupt(struct cl_node *n)
 			.first_segment = INT64_MAX };
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
-		if (!move_by_hand(&r)) /* without the list, the move would count as one after a crash */
-			lose_segment_list(&r);
+		move_by_hand(&r);
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
 			.boot = sim_disk_crashes(n->disk),
 			.tear_from = rk_max(r.high, r.recovery_point), .tear_below = r.killed ? 0 : r.target.segment };
@@ -273,26 +312,14 @@ cl_corrupt(struct cl_node *n)
 
 bool cl_segments;
 
-/* Chooses a segment above the log start from the directory's list. Its size is the listed one. */
-static bool
-choose_listed(struct replica *r)
+/* Chooses a segment above the log start. Its size is the listed one. */
+static void
+choose_listed(struct replica *r, const struct st_dir *d, const struct st_entry *e)
 {
-	enum { CLEAN_AT = 5, HEADER = 18, LOG = 18, SEGMENT = 48, END_AT = 8, BYTES_AT = 32 };
-	int64_t start = checkpoint(r, "log-start-offset-checkpoint");
-	bool clean = read_text(r, ".kafka_cleanshutdown") != NULL;
-	const char *file = read_text(r, "rookery-segments");
-
-	if (file == NULL || file[0] == 0 || file[CLEAN_AT] != clean) /* emptied, or the shutdown was interrupted */
-		return false;
-	for (const char *p = file + HEADER; p[0] != 0;) {
-		struct rk_str topic = { p + LOG, (uint8_t)p[0] };
-		bool same = rk_str_is(topic, r->part->topic->name) && (int32_t)rk_get32(p + 2) == r->part->index;
-		uint32_t count = rk_get32(p + 6);
-		for (p += LOG + topic.len; count-- > 0; p += SEGMENT)
-			if (same && (int64_t)rk_get64(p + END_AT) > start && sim_below(r->node->cl->sim, ++r->candidates) == 0)
-				r->target = (struct target){ .segment = (int64_t)rk_get64(p), .size = rk_get32(p + BYTES_AT) };
-	}
-	return r->candidates > 0;
+	(void)d;
+	for (uint32_t i = 0; i < e->listed.count; i++)
+		if (e->listed.at[i].end > e->start && sim_below(r->node->cl->sim, ++r->candidates) == 0)
+			r->target = (struct target){ .segment = e->listed.at[i].base, .size = e->listed.at[i].bytes };
 }
 
 static bool
@@ -311,8 +338,8 @@ remove_segment(struct cl_node *n)
 	char path[200], attic[200];
 
 	r.dir = has_folder(n, n->data, r.part, r.folder) ? n->data : n->second;
-	if (!has_folder(n, r.dir, r.part, r.folder) || !choose_listed(&r) || has_file(&r, ".log.deleted", path)
-	    || has_file(&r, ".log.swap", path) || !has_file(&r, ".log", path))
+	if (!has_folder(n, r.dir, r.part, r.folder) || !with_account(&r, choose_listed) || r.candidates == 0
+	    || has_file(&r, ".log.deleted", path) || has_file(&r, ".log.swap", path) || !has_file(&r, ".log", path))
 		return;
 	bool removes = sim_chance(cl->sim, 600000) || r.target.size == 0;
 	snprintf(attic, sizeof attic, "%s/segment-%u", n->root, n->lives);
@@ -367,7 +394,36 @@ damage_epochs(struct cl_node *n)
 		cl_tell(cl, "node %d: %s is %s", n->id, d.path, kind < 3 ? "changed" : "shortened");
 }
 
-/* A power failure before the recovery takes the evidence away: the boot, and a checkpoint whose name was not durable.
+/* --- the manifest */
+
+/* One of two copies that agree is changed, partly zeroed or shortened. This excuses no loss. */
+static void
+damage_manifest(struct cl_node *n)
+{
+	struct sim stream = sim_stream(n->cl->seed ^ (uint64_t)n->lives << 40 ^ (uint64_t)n->id << 32, "manifest damage");
+	struct sim_inode *copy[ST_COPIES] = {NULL};
+	uint8_t head[ST_COPIES][16];
+	char path[ST_COPIES][200];
+	bool agree = n->cl->chaos && sim_chance(&stream, 300000);
+
+	for (uint32_t i = 0; i < ST_COPIES; i++) {
+		snprintf(path[i], sizeof path[i], "%s/rookery-manifest.%" PRIu32, n->data, i);
+		agree = agree && sim_disk_open(n->disk, path[i], RK_OPEN_READ, &copy[i]) == RK_OK
+		    && sim_inode_size(copy[i]) > 8 * SIM_PAGE && sim_inode_peek(copy[i], true, 0, head[i], sizeof head[i])
+		    && memcmp(head[0], head[i], sizeof head[i]) == 0;
+	}
+	for (uint32_t i = 0; i < ST_COPIES; i++)
+		if (copy[i] != NULL)
+			sim_inode_drop(n->disk, copy[i]);
+	const char *victim = path[sim_below(&stream, ST_COPIES)];
+	uint64_t pos = (uint64_t)(sim_below(&stream, 6) * SIM_PAGE + 1 + sim_below(&stream, 100));
+	int64_t kind = sim_below(&stream, 3);
+	if (agree && (kind == 0 ? sim_disk_flip(n->disk, victim, pos * 8)
+		: kind == 1 ? sim_disk_zero(n->disk, victim, pos, SIM_PAGE) : sim_disk_shorten(n->disk, victim, pos)))
+		cl_tell(n->cl, "node %d: %s is damaged at position %" PRIu64, n->id, victim, pos);
+}
+
+/* A power failure before the recovery takes the evidence away: the boot, and an edit that was not durable.
  * That is a documented limit, so the damage is turned into a loss that is always detected. */
 void
 cl_corrupt_before_start(struct cl_node *n)
@@ -376,6 +432,7 @@ cl_corrupt_before_start(struct cl_node *n)
 	char folder[160], attic[200];
 
 	damage_epochs(n);
+	damage_manifest(n);
 	if (cl_segments && n->broker && n->cl->chaos && n->cl->plan.topics > 0
 	    && (n->loss > CL_LOSS_CACHE || cl_may_lose(n->cl)))
 		remove_segment(n);

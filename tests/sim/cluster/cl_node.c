@@ -427,7 +427,7 @@ bool
 cl_node_lacks_pledge(const struct cl_node *n)
 {
 	for (uint32_t i = 0; n->state != CL_DOWN && i < n->node->dirs; i++)
-		if (st_pledge_missing(n->node->dir[i]))
+		if (n->node->dir[i]->manifest->vital)
 			return true;
 	return false;
 }

@@ -32,7 +32,7 @@ faults(bool on)
 	f->space_bytes = 0;
 }
 
-/* The boot in the pledge makes the recovery after a kill stricter. A full disk only delays the file. */
+/* A full disk only delays the edit. */
 static void
 give_pledge(void)
 {
@@ -42,8 +42,7 @@ give_pledge(void)
 	f->enospc = faulty && below(10) == 0 ? 500000 : 0;
 	(void)!st_pledge_give(shelf.dir, none, process, false);
 	f->enospc = 0;
-	st_pledge_restore(shelf.dir, process);
-	rk_assert(!st_pledge_missing(shelf.dir));
+	rk_assert(st_manifest_commit(shelf.dir) == RK_OK && !shelf.dir->manifest->vital);
 }
 
 static void
@@ -176,7 +175,7 @@ seldom(int log)
 	} else if (what < 4) {
 		(void)st_log_cool(s->log);
 	} else if (what < 6) {
-		rk_assert(st_points_busy(shelf.dir) || st_dir_save_later(shelf.dir) == RK_OK || faulty);
+		rk_assert(st_dir_save_later(shelf.dir) == RK_OK || faulty);
 	} else if (what < 8) {
 		(void)st_log_clean(s->log, s->told, 1000);
 	} else if (what < 9) {
@@ -188,7 +187,7 @@ seldom(int log)
 	} else if (what < 11) {
 		shelf_stop();
 		start();
-	} else if (what < 12 && s->log->hot != NULL && !st_pledge_may_be_torn(shelf.dir)) {
+	} else if (what < 12 && s->log->hot != NULL && !shelf.dir->manifest->state.torn) {
 		!older_damage || below(2) == 0 ? die_with_damage(s) : die_with_older_damage(s, below(2) == 0);
 	} else {
 		die(what > 12);

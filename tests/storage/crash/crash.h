@@ -29,8 +29,8 @@ struct model {
 	int32_t epoch;         /* of the next append */
 	bool may_be_absent, must_be_absent, may_be_future, may_lack_id;
 	bool may_report_loss, must_report_loss;
-	bool may_be_incomplete; /* the segment list may show a loss, which is then accepted */
-	bool unlisted;         /* there is no segment list, whose writes would also sync the directory */
+	bool may_be_incomplete; /* the manifest may show a loss, which is then accepted */
+	bool unlisted;         /* the manifest lists no segments of t-0 */
 	bool reorders;         /* the operation is also safe if unsynced folder changes survive out of order */
 	bool no_logs;          /* only check is called */
 	int32_t stage;         /* for check */

@@ -164,7 +164,6 @@ end_event(void *node)
 
 	if (m->dir == NULL)
 		return;
-	st_dir_keep_starts(m->dir);
 	real->wake(m->env, st_dir_flush(m->dir));
 	(void)after(m->env, "an event of", "/d", RK_OK);
 }

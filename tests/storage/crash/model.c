@@ -1,10 +1,11 @@
 /* model.c - drives a log directory through its public interface, and compares a recovered one with the model. */
 #include "tests/storage/crash/crash.h"
 #include "protocol/batch.h"
+#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 #include "storage/integrity/aside.h"
 #include "storage/tiered/tiered.h"
-#include "storage/dir/seglist_in.h"
+#include "storage/log/log_in.h"
 
 enum { VALUE_BYTES = 150, PRODUCER = 7, NEIGHBOR_RECORDS = 12 };
 
@@ -88,8 +89,6 @@ open_dir(struct machine *m)
 {
 	MUST(m, st_dir_open(m->env, "/d", &crash_meta, &m->dir, &m->opened));
 	st_dir_journal(m->dir, m->journal_bytes);
-	if (!m->model.unlisted)
-		st_seglist_enable(m->dir);
 }
 
 /* A kill between the folder and its first segment leaves what a removal of all files would, which counts as a loss. */
@@ -99,6 +98,8 @@ crash_create(struct machine *m)
 	m->model.may_report_loss = m->model.may_lack_id = true;
 	MUST(m, st_log_create(m->dir, CRASH_TOPIC, 0, CRASH_TOPIC_ID, &m->model.rules, &m->log));
 	m->model.may_report_loss = false;
+	if (!m->model.unlisted)
+		st_log_claim(m->log);
 }
 
 void
@@ -110,7 +111,6 @@ crash_prepare(struct machine *m, int count)
 	x->rules.segment_bytes = 1000;
 	x->epoch = 1;
 	x->may_be_absent = true;
-	x->unlisted |= count == 0;
 	MUST(m, st_meta_write(m->env, "/d", &crash_meta));
 	open_dir(m);
 	st_pledge_set_dirs(m->dir, 1);
@@ -128,9 +128,9 @@ crash_prepare(struct machine *m, int count)
 		x->epoch++;
 		crash_produce(m, count - count / 2);
 	}
-	if (!x->unlisted) {
-		st_seglist_record(m->log);
-		MUST(m, st_seglist_write(m->dir));
+	if (count > 0) {
+		st_account_record(m->log);
+		MUST(m, st_manifest_commit(m->dir));
 	}
 	m->armed = true;
 }
@@ -141,8 +141,10 @@ crash_prepare_compacted(struct machine *m, int count)
 	crash_prepare(m, count);
 	m->armed = false;
 	MUST(m, st_log_sync_now(m->log));
+	m->log->entry->gaps_end = -1;
+	st_manifest_note(m->dir, m->log->entry);
+	MUST(m, st_manifest_commit(m->dir));
 	crash_kill(m);
-	REQUIRE(m, sim_disk_move(m->world.disk, "/d/t-0/00000000000000000000.contiguous", "/removed"));
 	m->model.rules.compact = true;
 	crash_recover(m);
 	m->armed = true;
@@ -265,21 +267,22 @@ recover_logs(struct machine *m)
 {
 	struct model *x = &m->model;
 	struct st_missing missing;
-	bool rebooted = false;
 
 	open_dir(m);
-	if (st_seglist_missing(m->dir, CRASH_TOPIC, 0, &missing)) {
+	if (st_dir_missing(m->dir, CRASH_TOPIC, 0, &missing)) {
 		REQUIRE(m, x->may_be_incomplete);
-		st_seglist_give_up(m->dir, CRASH_TOPIC, 0);
+		st_dir_give_up(m->dir, CRASH_TOPIC, 0);
 	}
 	enum rk_err err = st_log_open(m->dir, CRASH_TOPIC, 0, m->opened.clean, &x->rules, &m->log);
 	REQUIRE(m, err == RK_OK || (err == RK_NOT_FOUND && x->may_be_absent));
+	if (err == RK_OK && !x->unlisted && !st_log_is_future(m->log))
+		st_inventory_add(m->dir, (struct st_replica){ CRASH_TOPIC, CRASH_TOPIC_ID, 0 });
 	MUST(m, st_log_open(m->dir, CRASH_TOPIC, 1, m->opened.clean, &default_rules, &m->neighbor));
 	REQUIRE(m, st_log_end(m->neighbor) == x->neighbor_end && serves(m, m->neighbor, x->neighbor_end - 1, 1));
 	if (m->log != NULL)
 		check_log(m);
 	bool lost = x->must_report_loss || (m->log != NULL && st_log_end(m->log) < x->loss_below);
-	bool intact = st_pledge_holds(m->dir, CRASH_PROCESS, &rebooted);
+	bool intact = st_pledge_holds(m->dir, CRASH_PROCESS);
 	REQUIRE(m, intact ? !lost : x->may_report_loss);
 }
 

@@ -1,6 +1,7 @@
 /* t_damage.c - crashes while damage is repaired, set aside or declared as a loss. */
 #include "tests/storage/crash/crash.h"
 #include "storage/dir/pledge.h"
+#include "storage/log/log_in.h"
 #include "storage/integrity/repair.h"
 #include "storage/integrity/scrub.h"
 
@@ -123,9 +124,8 @@ SCENARIO(rebuild_lost_indexes)
 SCENARIO(recovery_sets_damage_aside)
 {
 	crash_prepare_compacted(m, 14);
-	struct st_points *p = st_points_begin(m->dir, ST_HIGH_WATERMARK);
-	st_points_add(p, CRASH_TOPIC, 0, 14);
-	MUST(m, st_points_end(p));
+	st_dir_set_high(m->dir, CRASH_TOPIC, 0, 14);
+	MUST(m, st_manifest_commit(m->dir));
 	crash_kill(m);
 	damage(m, 5);
 	for (int offset = 6; offset < 14; offset++)
@@ -193,18 +193,17 @@ SCENARIO(declare_on_a_full_disk)
 {
 	crash_prepare(m, 3);
 	m->no_remove = true;
+	sim_disk_faults(m->world.disk)->space_bytes = 1;
 	declare_loss(m);
+	sim_disk_faults(m->world.disk)->space_bytes = 0;
 }
 
-SCENARIO(withdraw_after_a_failed_sync)
+SCENARIO(declare_without_a_write)
 {
 	crash_prepare(m, 3);
-	m->model.may_report_loss = true;
-	sim_disk_faults(m->world.disk)->sync_eio = 1000000;
-	REQUIRE(m, !st_pledge_remove(m->dir, RK_NO_SPACE));
-	sim_disk_faults(m->world.disk)->sync_eio = 0;
-	REQUIRE(m, st_pledge_remove(m->dir, RK_NO_SPACE));
-	m->model.must_report_loss = true;
+	sim_disk_faults(m->world.disk)->write_eio = 1000000;
+	declare_loss(m);
+	sim_disk_faults(m->world.disk)->write_eio = 0;
 }
 
 int
@@ -212,7 +211,7 @@ main(void)
 {
 	const TTest *all[] = { repair_in_place, repair_by_rewriting, repair_an_unsynced_segment,
 		rebuild_lost_indexes, recovery_sets_damage_aside, recovery_finds_a_segment_missing, declare_a_loss,
-		declare_on_a_full_disk, withdraw_after_a_failed_sync, accept_a_shortened_segment };
+		declare_on_a_full_disk, declare_without_a_write, accept_a_shortened_segment };
 
 	return claims("damage", all, rk_countof(all), NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* t_dir_ops.c - crashes during the operations on a log directory: its folders, checkpoints, start and stop. */
 #include "tests/storage/crash/crash.h"
+#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
+#include "storage/log/log_in.h"
 
 static void
 check_formatted(struct machine *m)
@@ -87,44 +89,81 @@ check_high(struct machine *m)
 	REQUIRE(m, st_dir_lookup(m->dir, CRASH_TOPIC, 0, &found) && (found.high == 5 || found.high == 15));
 }
 
-static struct st_points *
-high_watermark(struct machine *m, int64_t offset)
-{
-	struct st_points *p = st_points_begin(m->dir, ST_HIGH_WATERMARK);
-
-	st_points_add(p, CRASH_TOPIC, 0, offset);
-	return p;
-}
-
 SCENARIO(write_checkpoints)
 {
 	crash_prepare(m, 15);
-	MUST(m, st_points_end(high_watermark(m, 5)));
+	st_dir_set_high(m->dir, CRASH_TOPIC, 0, 5);
+	m->armed = false;
+	MUST(m, st_manifest_commit(m->dir));
+	m->armed = true;
 	m->model.check = check_high;
-	MUST(m, st_points_later(m->dir, ST_HIGH_WATERMARK, high_watermark(m, 15)));
+	st_dir_set_high(m->dir, CRASH_TOPIC, 0, 15);
 	MUST(m, st_dir_save_later(m->dir));
 	crash_settle(m);
 }
 
-static int64_t
-copied_with_its_time(struct rk_env *env, const char *path)
+/* A repeated DeleteRecords is acknowledged at once if the recovered log calls its start durable. */
+static void
+acknowledge_start(struct machine *m)
 {
-	(void)env;
-	(void)path;
-	return INT64_MAX;
+	m->model.start_min = st_log_start_kept(m->log);
 }
 
-SCENARIO(adopt_restored_checkpoints)
+/* In the background, and then overtaken by a blocking commit. */
+SCENARIO(replace_the_manifest_by_a_snapshot)
 {
-	static struct rk_world calls;
+	bool called;
 
-	crash_prepare(m, 5);
-	MUST(m, st_points_end(high_watermark(m, 5)));
-	m->model.check = check_high;
-	calls = *m->env->world;
-	calls.path_changed_ms = copied_with_its_time;
-	m->env->world = &calls;
-	MUST(m, st_pledge_give(m->dir, (struct rk_uuid){ { 0 } }, CRASH_PROCESS, false));
+	crash_prepare(m, 11);
+	m->model.check = acknowledge_start;
+	for (int offset = 1; offset <= 2; offset++) {
+		m->dir->manifest->needs_snapshot = true;
+		MUST(m, st_log_set_start(m->log, m->model.start_max = offset));
+		st_log_keep_start(m->log);
+		(void)st_manifest_flush(m->dir, &called);
+		if (offset == 2)
+			MUST(m, st_manifest_commit(m->dir));
+		crash_settle(m);
+		REQUIRE(m, st_log_start_kept(m->log) == offset && m->dir->manifest->end < RK_BLOCK);
+		m->model.start_min = offset;
+		crash_point(m);
+	}
+}
+
+static void
+put(struct machine *m, const char *path, const char *text)
+{
+	MUST(m, rk_env_spill(m->env, path, text, (uint32_t)strlen(text)));
+}
+
+static void
+check_imported(struct machine *m)
+{
+	REQUIRE(m, m->log->entry->gaps_end == 8);
+	REQUIRE(m, st_inventory_has(m->dir, (struct st_replica){ CRASH_TOPIC, CRASH_TOPIC_ID, 0 }));
+	REQUIRE(m, !crash_exists(m, "/d/.rookery-pledge"));
+	REQUIRE(m, m->depth > 0 || !crash_exists(m, "/d/t-0/00000000000000000008.contiguous"));
+}
+
+/* The manifest is from before the earlier release ran, and has another log start. */
+SCENARIO(import_from_an_earlier_release)
+{
+	char path[PATH_MAX], text[100], id[RK_UUID_TEXT];
+
+	m->model.unlisted = true;
+	crash_prepare(m, 11);
+	m->armed = false;
+	crash_stop(m);
+	put(m, "/d/log-start-offset-checkpoint", "0\n1\nt 0 3\n");
+	put(m, "/d/t-0/00000000000000000008.contiguous", "");
+	snprintf(path, sizeof path, "/d/.rookery-log.%s.0", rk_uuid_text(CRASH_TOPIC_ID, id));
+	put(m, path, "");
+	snprintf(text, sizeof text, "1\n%s - 1 has synced 1\n", rk_uuid_text(CRASH_PROCESS, id));
+	put(m, "/d/.rookery-pledge", text);
+	m->model.start_min = m->model.start_max = 3;
+	m->model.check = check_imported;
+	m->armed = true;
+	crash_recover(m);
 }
 
 static void
@@ -137,13 +176,6 @@ delete_below(struct machine *m, int64_t offset)
 	REQUIRE(m, st_log_start_kept(m->log) == offset);
 	m->model.start_min = offset;
 	crash_point(m);
-}
-
-/* A repeated DeleteRecords is acknowledged at once if the recovered log calls its start durable. */
-static void
-acknowledge_start(struct machine *m)
-{
-	m->model.start_min = st_log_start_kept(m->log);
 }
 
 SCENARIO(delete_records)
@@ -229,11 +261,12 @@ SCENARIO(adopt_a_folder_that_kafka_compacted)
 	crash_kill(m);
 	m->armed = false;
 	REQUIRE(m, sim_disk_move(m->world.disk, "/d/t-0/00000000000000000004.log", "/removed"));
+	(void)sim_disk_move(m->world.disk, "/d/replication-offset-checkpoint", "/highs");
 	(void)sim_disk_move(m->world.disk, "/d/recovery-point-offset-checkpoint", "/checkpoint");
 	for (int offset = 4; offset < 8; offset++)
 		m->model.record[offset].removable = true;
-	MUST(m, st_dir_open(m->env, "/d", &crash_meta, &m->dir, &m->opened));
-	MUST(m, st_dirs_keep_gaps(&m->dir, &m->opened, 1, true));
+	m->model.may_report_loss = true;
+	MUST(m, st_dir_take_over(m->env, "/d", &crash_meta, &m->dir, &m->opened));
 	m->armed = true;
 }
 
@@ -248,7 +281,8 @@ main(void)
 {
 	const TTest *all[] = { format_a_directory, stop_cleanly_and_start, recover_from_a_power_failure,
 		recover_from_a_kill, recover_cached_records, close_an_idle_log, write_checkpoints,
-		adopt_restored_checkpoints, delete_records, delete_and_create_again, delete_on_a_full_disk,
+		replace_the_manifest_by_a_snapshot, import_from_an_earlier_release, delete_records,
+		delete_and_create_again, delete_on_a_full_disk,
 		move_into_the_directory, move_out_of_the_directory, assign_a_topic_id,
 		adopt_a_folder_that_kafka_compacted, stop_cleanly_without_a_segment_list };
 

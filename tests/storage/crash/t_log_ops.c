@@ -1,7 +1,7 @@
 /* t_log_ops.c - crashes during the operations that change a log's segments. */
 #include "tests/storage/crash/crash.h"
 #include "storage/integrity/aside.h"
-#include "storage/dir/seglist_in.h"
+#include "storage/log/log_in.h"
 #include "storage/integrity/rebuild.h"
 #include "storage/log/log_in.h"
 #include "storage/log/compact.h"
@@ -92,8 +92,10 @@ SCENARIO(truncate_with_a_torn_page)
 	crash_prepare(m, 4);
 	MUST(m, st_log_sync_now(m->log));
 	m->armed = false;
+	st_log_cut_begins(m->log);
+	st_account_cut(m->log, 1);
+	MUST(m, st_manifest_settle(m->dir));
 	crash_kill(m);
-	MUST(m, rk_env_spill(m->env, "/d/t-0/00000000000000000000.truncating", "", 0));
 	REQUIRE(m, sim_disk_zero(m->world.disk, "/d/t-0/00000000000000000000.log", (uint64_t)crash_batch(m, 0).len, 100));
 	sim_disk_crash(m->world.disk);
 	m->model.end_min = 1;
@@ -386,8 +388,9 @@ SCENARIO(rebuild_is_killed_with_an_unsynced_marker)
 	m->armed = false;
 	struct st_rebuild b = plan_rebuild(m, 20, &epochs);
 	MUST(m, st_log_sync_wait(m->log));
-	MUST(m, st_seglist_cut(m->log, 0));
-	MUST(m, st_log_restart_begins(m->log));
+	st_account_cut(m->log, 0);
+	st_log_cut_begins(m->log);
+	MUST(m, st_manifest_settle(m->dir));
 	MUST(m, st_rebuild_commit(m->log, &b));
 	st_epochs_free(&epochs);
 	MUST(m, st_rebuild_remove_marker(m->log, b.start, b.end));

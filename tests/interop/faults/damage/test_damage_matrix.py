@@ -64,16 +64,13 @@ def prepare(start_cluster, kind, ending):
     site.await_tiering()
     if kind == "remote_metadata":  # too slow for every kind
         site.await_remote_snapshot()
-    assert until(Path(site.victim.data, "cleaner-offset-checkpoint").exists, PATIENCE)
+    assert until(lambda: "compacted 0" in Path(site.victim.data, "cleaner-offset-checkpoint").read_text(), PATIENCE)
     assert site.victim.term() == 0
     older = files(site.victim, kind)
     site.victim.start(PATIENCE)
     retried(site.make_victim_lead)
     site.write(14)
     retried(site.check)
-    if kind == "log_starts":  # doc/limitations.md: for about a second, a new log start is in this file only
-        copy, checkpoint = (Path(site.victim.data, name) for name in ("rookery-segments", "log-start-offset-checkpoint"))
-        assert until(lambda: copy.stat().st_mtime > checkpoint.stat().st_mtime + 0.3 or site.append("plain"), PATIENCE)
     for topic in ["plain", "padded", "compacted", "tiered"] * 3:  # a crash finds these in the journal
         site.append(topic)
     if ending == "clean":
@@ -145,7 +142,8 @@ def run(start_cluster, check, kind, endings, damages, seed):
     return count
 
 
-@pytest.mark.parametrize("kind, ending, damage", [("segment", "clean", "removed"), ("log_starts", "clean", "older"),
+@pytest.mark.parametrize("kind, ending, damage", [("segment", "clean", "removed"), ("checkpoint", "clean", "older"),
+                                                  ("manifest", "crash", "flipped"),
                                                   ("time_index", "clean", "older"), ("metadata_log", "crash", "older")])
 def test_sample(start_cluster, check, kind, ending, damage):
     assert run(start_cluster, check, kind, [ending], [damage], 1)

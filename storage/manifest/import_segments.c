@@ -1,14 +1,13 @@
-/* seglist_adopt.c - adds a log to the segment list at startup, from the names of its files. See seglist.h.
+/* import_segments.c - lists an imported log's segments from the names of its files. See check.h.
  *
- * Sizes follow when the log is loaded. If the directory had no usable list, these signs show a missing segment:
+ * Sizes follow when the log is loaded. These signs show that a segment was already missing:
  *
  *	before the first one   a lower log start offset that is current, or an orphaned index at or above the log start
  *	between two            an orphaned index exactly where the records end, in a log that was never compacted */
-#include "storage/dir/seglist_in.h"
+#include "storage/log/log_in.h"
 #include "storage/text.h"
 #include "base/mem.h"
 
-enum { CHECKPOINT_MS = 60000 }; /* the broker saves the log start offsets that often */
 enum kind { SEGMENT, DELETED, ORPHAN }; /* of the files with one base offset, the lowest kind counts */
 
 struct file {
@@ -19,7 +18,7 @@ struct file {
 struct folder {
 	struct file *at;
 	uint32_t count, cap;
-	bool unfinished; /* a compaction or a truncation */
+	bool unfinished; /* a compaction */
 };
 
 static void
@@ -31,7 +30,7 @@ note_file(void *arg, const char *name, bool is_dir)
 
 	if (is_dir || suffix == NULL)
 		return;
-	all->unfinished |= strstr(suffix, ".swap") != NULL || strcmp(suffix, ST_CUTTING_SUFFIX) == 0;
+	all->unfinished |= strstr(suffix, ".swap") != NULL;
 	if (strcmp(suffix, ".log") == 0)
 		f.kind = SEGMENT;
 	else if (strstr(suffix, ".deleted") != NULL)
@@ -91,40 +90,28 @@ ends_at(struct st_dir *d, const struct st_entry *e, int64_t base, int64_t end)
 	return ends;
 }
 
-/* Retention deletes segments before the checkpoint has the new log start, but their .deleted files normally outlast
- * that. Only a directory that has lost its list relies on this, so an upgrade raises no false alarm. */
-static bool
-start_is_current(const struct st_dir *d, const struct st_rules *rules, bool has_deleted)
-{
-	const struct st_seglist *m = d->seglist;
-
-	return m->exact_starts
-	    || (m->lost && !m->foreign && !has_deleted && rules->file_delete_delay_ms >= CHECKPOINT_MS && !st_dir_hurries(d));
-}
-
 /* Drops the files before the first segment. Returns the offset at which the log should begin. */
 static int64_t
 take_oldest(const struct st_dir *d, const struct st_entry *e, const struct st_rules *rules, struct folder *all)
 {
 	uint32_t first = 0, lost;
-	bool has_deleted = false;
 
-	for (; all->at[first].kind != SEGMENT; first++)
-		has_deleted |= all->at[first].kind == DELETED;
+	while (all->at[first].kind != SEGMENT)
+		first++;
 	for (lost = first; lost > 0 && all->at[lost - 1].kind == ORPHAN && all->at[lost - 1].base >= e->start; lost--)
 		;
 	int64_t start = all->at[lost].base;
-	if (e->start >= 0 && e->start < start && !rules->maybe_tiered && start_is_current(d, rules, has_deleted))
+	if (e->start >= 0 && e->start < start && !rules->maybe_tiered && d->was_clean) /* after a crash it lags */
 		start = e->start;
 	memmove(all->at, all->at + first, (all->count -= first) * sizeof *all->at);
-	return d->seglist->usable || rules->tiered ? all->at[0].base : start;
+	return rules->tiered ? all->at[0].base : start;
 }
 
 /* Keeps the segments, and the orphans that show a missing one. True if there is such an orphan. */
 static bool
 find_gaps(struct st_dir *d, const struct st_entry *e, const struct st_rules *rules, struct folder *all)
 {
-	bool contiguous = !d->seglist->usable && !rules->compact && e->cleaned <= 0, found = false;
+	bool contiguous = !rules->compact && e->cleaned <= 0, found = false;
 	uint32_t kept = 1;
 
 	for (uint32_t i = 1; i < all->count; i++) {
@@ -142,12 +129,10 @@ find_gaps(struct st_dir *d, const struct st_entry *e, const struct st_rules *rul
 static void
 add(struct st_dir *d, struct st_entry *e, int64_t base, int64_t end, uint32_t missing_bytes)
 {
-	*st_expected_add(e, base) =
-	    (struct st_expected_segment){.base = base, .end = end, .bytes = missing_bytes, .lacks_records = missing_bytes > 0};
-	e->expected->incomplete |= missing_bytes > 0;
-	d->seglist->alarm |= missing_bytes > 0;
-	d->seglist->inferred |= missing_bytes > 0;
-	d->seglist->changed = true;
+	*st_account_list(d, e, base) =
+	    (st_listed){.base = base, .end = end, .bytes = missing_bytes, .lacks_records = missing_bytes > 0};
+	e->listed.incomplete |= missing_bytes > 0;
+	d->manifest->alarm |= missing_bytes > 0;
 }
 
 static void
@@ -166,12 +151,13 @@ adopt(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, struct
 }
 
 void
-st_seglist_adopt(struct st_dir *d, struct rk_str topic, int32_t partition, const struct st_rules *rules)
+st_import_segments(struct st_dir *d, struct rk_str topic, int32_t partition, const struct st_rules *rules)
 {
 	struct st_entry *e = st_dir_entry(d, topic, partition, false);
 	struct folder all = {0};
 
-	if (d->failed || e == NULL || !st_seglist_adopts(d, e, d->was_clean))
+	if (d->failed || e == NULL || !e->found || e->tail != NULL || e->log != NULL || !rk_uuid_zero(e->topic_id)
+	    || e->listed.count > 0 || e->truncating || e->recovery <= rk_max(e->start, 0))
 		return;
 	if (st_entry_list(d, e, note_file, &all) == RK_OK && !all.unfinished) {
 		sort_files(&all);
