@@ -90,7 +90,7 @@ ex_initial_states(struct ex_state *to, uint32_t max)
 		for (uint8_t min = 1; min <= EX_BROKERS; min++)
 			for (int elr = !ex_scope->without_elr; elr <= 1; elr++)
 				if (ex_scope->isr_size >> size & 1 && ex_scope->min_isr >> min & 1) {
-					rk_assert(count + 1 < max);
+					rk_assert(count + ex_scope->compacts < max);
 					to[count++] = initial_state(size, min, elr, ex_scope->compacts ? 1 : 0);
 					if (ex_scope->compacts)
 						to[count++] = initial_state(size, min, elr, 2);
