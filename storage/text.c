@@ -1,5 +1,6 @@
 /* text.c - lines and words. */
 #include "storage/text.h"
+#include "storage/file.tbl"
 
 static bool
 until(struct rk_str *rest, char stop, struct rk_str *piece)
@@ -68,18 +69,13 @@ st_text_offset_name(const char *name, int64_t *offset)
 bool
 st_text_is_written(const char *name)
 {
-	enum { ROOT, LOG, METADATA };
-	enum { WRITTEN, REPLACED, OTHER };
-	static const char *const written[] = {
-#define ST_FILE(kind, place, pattern, access, effect) (place) == LOG && (access) == WRITTEN ? (pattern) : NULL,
-#include "storage/file.tbl"
-#undef ST_FILE
-	};
+	static const char *const written[] = { ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX, ST_FILE_TXN_INDEX,
+		ST_FILE_PRODUCERS, ST_FILE_PRODUCER_BATCHES };
 	int64_t base;
 	const char *kind = st_text_offset_name(name, &base);
 
 	for (uint32_t i = 0; kind != NULL && i < rk_countof(written); i++)
-		if (written[i] != NULL && strcmp(kind, written[i] + 1) == 0) /* after the "*" */
+		if (strcmp(kind, written[i]) == 0)
 			return true;
-	return strcmp(name, "leader-epoch-checkpoint.tmp") == 0;
+	return strcmp(name, ST_FILE_LEADER_EPOCHS ST_FILE_DRAFT) == 0;
 }

@@ -16,6 +16,7 @@
 #include <sys/auxv.h>
 #include <sys/mman.h>
 #include "src/host/world.h"
+#include "storage/file.tbl"
 
 enum { LINE = PATH_MAX + 128, HEAP_MIN = 128 << 10, ARENA_ALIGN = 64 << 20 };
 
@@ -175,7 +176,7 @@ on_bus_error(int sig, siginfo_t *info, void *context)
 	put(" is damaged, or its disk is failing: a part of the file cannot be read. ");
 	if (strstr(path, "/image/") != NULL)
 		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
-	else if (strstr(path, "/log.mdb") != NULL)
+	else if (strstr(path, "/" ST_FILE_METADATA_LOG) != NULL)
 		put("If the quorum has other voters, move the file elsewhere and start this node: it then copies their log. "
 		    "If this node is the only voter, restore the directory from a backup.\n");
 	else

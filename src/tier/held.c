@@ -5,8 +5,7 @@
  * the config is held: its remote records stay readable, and nothing is copied or expires. */
 #include "base/logging/rare.h"
 #include "src/tier/owner.h"
-
-#define PREFIX ".rookery-tiered."
+#include "storage/file.tbl"
 
 struct tiered_topic {
 	struct rk_node node;
@@ -52,7 +51,7 @@ path_of(const struct tier *t, uint32_t dir, struct rk_uuid id, char to[PATH_MAX]
 	char text[RK_UUID_TEXT];
 
 	return !st_dir_failed(d)
-	    && snprintf(to, PATH_MAX, "%s/" PREFIX "%s", st_dir_path(d), rk_uuid_text(id, text)) < PATH_MAX;
+	    && snprintf(to, PATH_MAX, "%s/" ST_FILE_TIERED_TOPIC "%s", st_dir_path(d), rk_uuid_text(id, text)) < PATH_MAX;
 }
 
 static void
@@ -90,9 +89,10 @@ forget(struct tier *t, struct tiered_topic *e)
 static void
 on_listed(void *tier, const char *name, bool is_dir)
 {
+	size_t prefix = strlen(ST_FILE_TIERED_TOPIC);
 	struct rk_uuid id;
 
-	if (!is_dir && strncmp(name, PREFIX, strlen(PREFIX)) == 0 && rk_uuid_parse(rk_str_of(name + strlen(PREFIX)), &id))
+	if (!is_dir && strncmp(name, ST_FILE_TIERED_TOPIC, prefix) == 0 && rk_uuid_parse(rk_str_of(name + prefix), &id))
 		add(tier, id);
 }
 

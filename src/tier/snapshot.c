@@ -4,8 +4,8 @@
  * The catalog is encoded in slices, between which the consumer pauses. A worker does the rest. */
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
+#include "storage/file.tbl"
 
-#define NAME "rookery-remote-metadata"
 enum { REPLAY_FRACTION = 8 }; /* a start replays at most one record for this many segments */
 
 uint32_t tier_snapshot_records = 1000;
@@ -30,7 +30,7 @@ tier_snapshot_load(struct tier *t)
 	struct rk_arena a;
 
 	rk_arena_init(&a, TIER_ARENA_MAX);
-	if (topic != NULL && tier_path(t, NAME, path) && rk_env_slurp(t->env, path, &a, &bytes) == RK_OK
+	if (topic != NULL && tier_path(t, ST_FILE_REMOTE_METADATA, path) && rk_env_slurp(t->env, path, &a, &bytes) == RK_OK
 	    && !st_catalog_load(&t->catalog, bytes)) {
 		RK_RARE("tier: the catalog's snapshot is incomplete");
 		rk_say(RK_INFO, "%s is incomplete, or from another release. Reading all of " ST_REMOTE_TOPIC " instead.", path);
@@ -113,7 +113,7 @@ tier_snapshot_save(struct tier *t)
 	t->unsaved_records = 0;
 	rk_arena_init(&s->arena, TIER_ARENA_MAX);
 	s->arena.budget = &t->env->budget;
-	if (tier_path(t, NAME, s->path) && tier_path(t, NAME ".tmp", s->temporary)
+	if (tier_path(t, ST_FILE_REMOTE_METADATA, s->path) && tier_path(t, ST_FILE_REMOTE_METADATA ST_FILE_DRAFT, s->temporary)
 	    && rk_file_open(t->env, s->temporary, RK_OPEN_CREATE, &file) == RK_OK) {
 		if (rk_file_truncate(file, 0) == RK_OK && rk_file_pin(file) == RK_OK)
 			s->file = file;

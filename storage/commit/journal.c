@@ -10,7 +10,7 @@ st_tag_path(const struct st_log *l, int64_t segment, uint64_t tag, char to[PATH_
 	char suffix[32];
 
 	rk_assert(segment >= 0);
-	snprintf(suffix, sizeof suffix, ".%016" PRIx64 ST_TAG_SUFFIX, tag);
+	snprintf(suffix, sizeof suffix, ".%016" PRIx64 ST_FILE_JOURNAL_TAG, tag);
 	return st_segment_path(l, segment, suffix, to);
 }
 
@@ -83,7 +83,7 @@ on_written(void *arg, enum rk_err err)
 		return;
 	}
 	if (err != RK_OK)
-		rk_say(RK_WARN, "%s/" ST_JOURNAL_FILE " could not be written (%s). No data is lost. Until the node is restarted, "
+		rk_say(RK_WARN, "%s/" ST_FILE_JOURNAL " could not be written (%s). No data is lost. Until the node is restarted, "
 		    "each partition in this directory is fsynced separately, which is slower. Check the disk.", j->ring.dir->path,
 		    rk_err_text(err));
 	while (!rk_list_empty(&j->in_frame)) {

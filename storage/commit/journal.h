@@ -19,7 +19,6 @@
 #include "base/list.h"
 #include "storage/commit/ring.h"
 
-#define ST_TAG_SUFFIX ".journaled"
 enum { ST_COPY_HEAD = 16, ST_COPY_MAX = ST_WRITE_MAX / 2 };
 
 struct st_log;

@@ -14,7 +14,7 @@ enum {
 bool
 st_journal_path(const struct st_dir *d, char to[PATH_MAX])
 {
-	int n = snprintf(to, PATH_MAX, "%s/" ST_JOURNAL_FILE, d->path);
+	int n = snprintf(to, PATH_MAX, "%s/" ST_FILE_JOURNAL, d->path);
 
 	rk_assert(d->magic == ST_DIR_MAGIC);
 	return n > 0 && n < PATH_MAX;

@@ -25,7 +25,6 @@
 #include "base/direct/buffer.h"
 #include "base/env.h"
 
-#define ST_JOURNAL_FILE "rookery-journal"
 enum { ST_JOURNAL_VERSION = 1, ST_JOURNAL_HEAD = 40, ST_ZONED_HEAD = 48, ST_ZONES_AT = 2 * RK_BLOCK };
 enum { ST_WRITE_HEAD = 32, ST_WRITE_MAX = 1 << 20 }; /* of a frame */
 enum { ST_NO_ZONE = -1 };

@@ -80,7 +80,7 @@ take_segment(struct st_log *l, struct list *x, struct st_segment *s)
 		take_held(x, s->offsets.file);
 	if (s->closing && s->times.file != NULL)
 		take_held(x, s->times.file);
-	if (s->txn_dirty && st_segment_path(l, s->base, ".txnindex", path))
+	if (s->txn_dirty && st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		err = take_path(l, x, path);
 	st_durable_take_segment(s);
 	return err;
@@ -93,9 +93,9 @@ take_snapshot(struct st_log *l, struct list *x, int64_t offset)
 {
 	char path[PATH_MAX];
 
-	if (st_segment_path(l, offset, ".snapshot", path))
+	if (st_segment_path(l, offset, ST_FILE_PRODUCERS, path))
 		(void)!take_small(l, x, path);
-	if (st_segment_path(l, offset, ".batches", path))
+	if (st_segment_path(l, offset, ST_FILE_PRODUCER_BATCHES, path))
 		(void)!take_small(l, x, path);
 }
 
@@ -108,7 +108,7 @@ take_epochs(struct st_log *l, struct list *x, bool *taken)
 	struct rk_file *f;
 
 	*taken = false;
-	if (!st_log_file(l, "leader-epoch-checkpoint.tmp", path))
+	if (!st_log_file(l, ST_FILE_LEADER_EPOCHS ST_FILE_DRAFT, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, STATE_MAX);
 	struct rk_str text = st_epochs_write(&l->hot->epochs, &a);
@@ -150,7 +150,7 @@ take_all(struct st_log *l, struct list *x, bool *epochs)
 		err = take_epochs(l, x, epochs);
 	if (err == RK_OK && h->settling)
 		take_snapshot(l, x, l->end);
-	if (err == RK_OK && h->root_dirty && st_log_file(l, "partition.metadata", path)) {
+	if (err == RK_OK && h->root_dirty && st_log_file(l, ST_FILE_TOPIC_ID, path)) {
 		err = take_small(l, x, path);
 		if (err == RK_NOT_FOUND)
 			err = RK_OK; /* lost with the power, before anything was promised: it is written anew */
@@ -177,8 +177,8 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 		h->epochs_named = false;
 		h->epochs_safe = INT64_MAX;
 	}
-	if (!r->epochs || !st_log_file(l, "leader-epoch-checkpoint.tmp", from)
-	    || !st_log_file(l, "leader-epoch-checkpoint", to))
+	if (!r->epochs || !st_log_file(l, ST_FILE_LEADER_EPOCHS ST_FILE_DRAFT, from)
+	    || !st_log_file(l, ST_FILE_LEADER_EPOCHS, to))
 		return;
 	enum rk_err err = st_durable_rename(l, NULL, from, to);
 	if (err == RK_NOT_FOUND)

@@ -224,7 +224,7 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 	char path[PATH_MAX], text[64];
 	bool closed = true;
 
-	if (st_dir_checked(d)->failed || !st_dir_file(d, ST_CLEAN_SHUTDOWN, path))
+	if (st_dir_checked(d)->failed || !st_dir_file(d, ST_FILE_CLEAN_SHUTDOWN, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)
 		closed &= !e->left && e->log == NULL;

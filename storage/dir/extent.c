@@ -16,7 +16,7 @@ epoch_at(const struct st_dir *d, const struct st_entry *e, int64_t offset)
 
 	if (e->log != NULL && e->log->hot != NULL)
 		return st_epochs_at(&e->log->hot->epochs, offset);
-	if (!st_entry_file(d, e, "leader-epoch-checkpoint", path))
+	if (!st_entry_file(d, e, ST_FILE_LEADER_EPOCHS, path))
 		return -1;
 	rk_arena_init(&arena, CHECKPOINT_MAX);
 	if (rk_env_slurp(d->env, path, &arena, &text) == RK_OK && st_epochs_read(&epochs, text) == RK_OK)

@@ -52,7 +52,7 @@ st_folder_topic_id(struct st_dir *d, const char *folder, struct rk_uuid *id)
 	struct rk_str text;
 
 	*id = (struct rk_uuid){{0}};
-	if (snprintf(path, sizeof path, "%s/partition.metadata", folder) >= PATH_MAX)
+	if (snprintf(path, sizeof path, "%s/" ST_FILE_TOPIC_ID, folder) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, 65536);
 	enum rk_err err = rk_env_slurp(d->env, path, &a, &text);

@@ -12,8 +12,6 @@
 #include "storage/dir/deletion.h"
 #include "storage/integrity/aside.h"
 
-#define ID_FILE "partition.metadata"
-
 struct files {
 	char **name;
 	uint32_t count, cap;
@@ -26,7 +24,7 @@ collect(void *arg, const char *name, bool is_dir)
 	struct files *all = arg;
 
 	all->keeps |= st_aside_is_name(name);
-	if (is_dir || strcmp(name, ID_FILE) == 0 || st_aside_is_name(name))
+	if (is_dir || strcmp(name, ST_FILE_TOPIC_ID) == 0 || st_aside_is_name(name))
 		return;
 	*(char **)rk_mem_room((void **)&all->name, all->count, &all->cap, sizeof *all->name) = rk_mem_str(name, strlen(name));
 	all->count++;
@@ -36,7 +34,7 @@ static int
 removal_order(const void *a, const void *b)
 {
 	const char *x = *(char *const *)a, *y = *(char *const *)b;
-	int segments_first = (strstr(y, ".log") != NULL) - (strstr(x, ".log") != NULL);
+	int segments_first = (strstr(y, ST_FILE_SEGMENT) != NULL) - (strstr(x, ST_FILE_SEGMENT) != NULL);
 
 	return segments_first != 0 ? segments_first : strcmp(y, x);
 }
@@ -91,7 +89,7 @@ remove_in_place(struct st_dir *d, const char *folder)
 	if (err == RK_OK && all.keeps)
 		return rename_stray(d, folder);
 	if (err == RK_OK)
-		err = remove_file(d, folder, ID_FILE);
+		err = remove_file(d, folder, ST_FILE_TOPIC_ID);
 	return err == RK_OK ? st_dir_unlink(d, folder) : err;
 }
 

@@ -3,12 +3,13 @@
  * '!' and '\'. */
 #include "base/formats/text.h"
 #include "storage/dir/dir.h"
+#include "storage/file.tbl"
 #include "storage/text.h"
 
 static enum rk_err
 path_of(const char *dir, char to[PATH_MAX])
 {
-	int n = snprintf(to, PATH_MAX, "%s/meta.properties", dir);
+	int n = snprintf(to, PATH_MAX, "%s/" ST_FILE_META_PROPERTIES, dir);
 
 	return n > 0 && n < PATH_MAX ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }

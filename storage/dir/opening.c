@@ -40,17 +40,17 @@ prefetch_log(void *arg)
 
 	if (e == NULL)
 		return;
-	prefetch_file(p, -1, "leader-epoch-checkpoint", 0, RK_BLOCK);
-	prefetch_file(p, -1, "partition.metadata", 0, RK_BLOCK);
+	prefetch_file(p, -1, ST_FILE_LEADER_EPOCHS, 0, RK_BLOCK);
+	prefetch_file(p, -1, ST_FILE_TOPIC_ID, 0, RK_BLOCK);
 	if (e->resume == NULL) {
-		prefetch_file(p, 0, ".log", 0, e->recovery <= 0 ? p->bytes : ST_CYCLE_BYTES / ST_CYCLE_LOGS);
+		prefetch_file(p, 0, ST_FILE_SEGMENT, 0, e->recovery <= 0 ? p->bytes : ST_CYCLE_BYTES / ST_CYCLE_LOGS);
 		return;
 	}
 	struct st_resume_place place = st_resume_place(e->resume);
-	prefetch_file(p, place.segment, ".index", place.index_pos[0], ST_OFFSETS);
-	prefetch_file(p, place.segment, ".timeindex", place.index_pos[1], ST_TIMES);
-	prefetch_file(p, place.segment, ".log", 0, RK_BLOCK);
-	prefetch_file(p, place.segment, ".log", place.pos, p->bytes);
+	prefetch_file(p, place.segment, ST_FILE_OFFSET_INDEX, place.index_pos[0], ST_OFFSETS);
+	prefetch_file(p, place.segment, ST_FILE_TIME_INDEX, place.index_pos[1], ST_TIMES);
+	prefetch_file(p, place.segment, ST_FILE_SEGMENT, 0, RK_BLOCK);
+	prefetch_file(p, place.segment, ST_FILE_SEGMENT, place.pos, p->bytes);
 }
 
 void

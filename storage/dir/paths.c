@@ -3,8 +3,8 @@
 #include "storage/text.h"
 #include "storage/dir/deletion.h"
 
-static const char *const point_name[] = {"recovery-point-offset-checkpoint",
-    "replication-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint"};
+static const char *const point_name[] = {"recovery-point" ST_FILE_CHECKPOINT,
+    "replication" ST_FILE_CHECKPOINT, "log-start" ST_FILE_CHECKPOINT, "cleaner" ST_FILE_CHECKPOINT};
 
 const char *
 st_dir_path(const struct st_dir *d)
@@ -30,7 +30,7 @@ st_dir_point_path(const struct st_dir *d, enum st_point kind, char to[PATH_MAX])
 bool
 st_manifest_path(const struct st_dir *d, uint32_t copy, char to[PATH_MAX])
 {
-	return st_dir_file(d, copy == 0 ? "rookery-manifest.0" : "rookery-manifest.1", to);
+	return st_dir_file(d, copy == 0 ? ST_FILE_MANIFEST "0" : ST_FILE_MANIFEST "1", to);
 }
 
 bool
@@ -119,7 +119,7 @@ note_base(void *arg, const char *name, bool is_dir)
 	int64_t base;
 	const char *suffix = st_text_offset_name(name, &base);
 
-	if (is_dir || suffix == NULL || strcmp(suffix, ".log") != 0)
+	if (is_dir || suffix == NULL || strcmp(suffix, ST_FILE_SEGMENT) != 0)
 		return;
 	bases->first = rk_min(bases->first, base);
 	bases->last = rk_max(bases->last, base);

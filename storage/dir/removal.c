@@ -153,7 +153,7 @@ collect(void *arg, const char *name, bool is_dir)
 static enum rk_err
 remove_folder(struct st_dir *d, const char *path)
 {
-	static const char id_file[] = "partition.metadata";
+	static const char id_file[] = ST_FILE_TOPIC_ID;
 	struct names all = {NULL, 0};
 	char file[PATH_MAX];
 	enum rk_err err = rk_dir_list(d->env, path, collect, &all);

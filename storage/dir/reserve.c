@@ -11,8 +11,8 @@
 #include "storage/log/log_in.h"
 
 enum { RESERVE_BYTES = 512 << 10, FULL_BYTES = 1 << 20, HURRY = 20, REFUSED_MS = 10000, PROBE_FOR_MS = 30000 };
-#define NAME "rookery-reserve"
-#define REPLAY_NAME "rookery-journal-reserve"
+#define NAME "rookery" ST_FILE_RESERVE
+#define REPLAY_NAME ST_FILE_JOURNAL ST_FILE_RESERVE
 
 static bool
 path_of(const struct st_dir *d, const char *name, char to[PATH_MAX])

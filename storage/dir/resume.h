@@ -30,8 +30,6 @@
 #include "base/env.h"
 #include "base/list.h"
 
-#define ST_RESUME_FILE "rookery-resume-points"
-
 /* A directory's points hold producers up to this size in all. Further logs rely on their snapshots. */
 enum { ST_RESUME_PRODUCER_BYTES = 32 << 20 };
 /* Other values are for simulators, whose histories are short. */

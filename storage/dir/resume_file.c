@@ -13,7 +13,7 @@ enum { FORMAT = 1, HEAD = 24, ITEM_HEAD = 9, FILE_MAX = 1 << 30, SLICE_PAUSE_MS 
 static bool
 path_of(const struct st_dir *d, const char *suffix, char to[PATH_MAX])
 {
-	int n = snprintf(to, PATH_MAX, "%s/" ST_RESUME_FILE "%s", d->path, suffix);
+	int n = snprintf(to, PATH_MAX, "%s/" ST_FILE_RESUME_POINTS "%s", d->path, suffix);
 
 	rk_assert(d->magic == ST_DIR_MAGIC);
 	return n > 0 && n < PATH_MAX;
@@ -154,7 +154,7 @@ finish(struct st_replace *w, enum rk_err err)
 		if (w->cancelled)
 			RK_RARE("resume: a write is cancelled");
 		d->resume.changed = d->resume.due = true;
-		if (path_of(d, ".new", path)) /* a full disk needs its space */
+		if (path_of(d, ST_FILE_NEW, path)) /* a full disk needs its space */
 			(void)!rk_path_remove(d->env, path);
 	}
 	if (err != RK_OK) {

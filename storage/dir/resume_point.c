@@ -13,7 +13,7 @@ enum { STATE_MAX = 256 << 20, READ_BYTES = 4096 };
 static const struct {
 	const char *suffix;
 	uint32_t width;
-} kind[2] = {{".index", ST_OFFSETS}, {".timeindex", ST_TIMES}};
+} kind[2] = {{ST_FILE_OFFSET_INDEX, ST_OFFSETS}, {ST_FILE_TIME_INDEX, ST_TIMES}};
 
 /* What a point has of an index. */
 struct tail {

@@ -13,7 +13,7 @@ st_aside_is_name(const char *name)
 {
 	size_t len = strlen(name);
 
-	return len > 4 && strcmp(name + len - 4, ".cut") == 0;
+	return len > 4 && strcmp(name + len - 4, ST_FILE_SET_ASIDE) == 0;
 }
 
 /* An unused name for the whole segment (pos -1), or for a copy that begins at pos. */
@@ -27,7 +27,8 @@ unused_path(const struct st_log *l, int64_t base, int64_t pos, char to[PATH_MAX]
 		snprintf(place, sizeof place, ".%" PRId32, (int32_t)pos);
 	for (uint32_t n = 2; n < UINT32_MAX; n++) {
 		struct rk_file *taken;
-		snprintf(suffix, sizeof suffix, ".log%s%s.cut", l->aside_tag != NULL ? l->aside_tag : place, number);
+		snprintf(suffix, sizeof suffix, ST_FILE_SEGMENT "%s%s" ST_FILE_SET_ASIDE,
+		    l->aside_tag != NULL ? l->aside_tag : place, number);
 		if (!st_segment_path(l, base, suffix, to))
 			break;
 		enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &taken);
@@ -45,7 +46,7 @@ st_aside_segment(struct st_log *l, struct st_segment *s)
 	char from[PATH_MAX], to[PATH_MAX];
 	enum rk_err err = unused_path(l, s->base, -1, to);
 
-	if (err != RK_OK || !st_segment_path(l, s->base, ".log", from))
+	if (err != RK_OK || !st_segment_path(l, s->base, ST_FILE_SEGMENT, from))
 		return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
 	st_sweep_note_log(l);
 	if (s->log != NULL)

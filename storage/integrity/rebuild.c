@@ -5,9 +5,9 @@
 #include "storage/log/log_in.h"
 #include "storage/text.h"
 
-#define MARKER_SUFFIX ".rebuild.cleaned"
-#define STAGED_EPOCHS "rebuild-epochs.tmp"
-#define STAGED_PRODUCERS "rebuild-producers.tmp"
+#define MARKER_SUFFIX ".rebuild" ST_FILE_CLEANED
+#define STAGED_EPOCHS "rebuild-epochs" ST_FILE_DRAFT
+#define STAGED_PRODUCERS "rebuild-producers" ST_FILE_DRAFT
 
 enum { EPOCHS_MAX = 256 << 20 };
 
@@ -101,7 +101,7 @@ st_rebuild_install(struct st_log *l, int64_t end)
 	char snapshot[PATH_MAX], checkpoint[PATH_MAX];
 
 	rk_assert(l->hot->count == 0);
-	if (!st_segment_path(l, end, ".snapshot", snapshot) || !st_log_file(l, "leader-epoch-checkpoint", checkpoint))
+	if (!st_segment_path(l, end, ST_FILE_PRODUCERS, snapshot) || !st_log_file(l, ST_FILE_LEADER_EPOCHS, checkpoint))
 		return RK_KAFKA_STORAGE_ERROR;
 	/* Other software must never find old segments beside the new state. */
 	enum rk_err err = sync_folder(l);
@@ -142,7 +142,7 @@ note_name(void *arg, const char *name, bool is_dir)
 {
 	struct names *all = arg;
 
-	if (is_dir || (!st_text_is_written(name) && strstr(name, ST_TAG_SUFFIX) == NULL))
+	if (is_dir || (!st_text_is_written(name) && strstr(name, ST_FILE_JOURNAL_TAG) == NULL))
 		return;
 	*(char **)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof *all->at) = rk_mem_str(name, strlen(name));
 	all->count++;
@@ -157,11 +157,11 @@ clear_file(struct st_log *l, const char *name, int64_t end)
 	int64_t base;
 	const char *kind = st_text_offset_name(name, &base);
 
-	if (kind == NULL || (base == end && strcmp(kind, ".snapshot") == 0)) /* it may be the new one */
+	if (kind == NULL || (base == end && strcmp(kind, ST_FILE_PRODUCERS) == 0)) /* it may be the new one */
 		return RK_OK;
 	if (!st_log_file(l, name, path))
 		return RK_KAFKA_STORAGE_ERROR;
-	if (strcmp(kind, ".log") != 0)
+	if (strcmp(kind, ST_FILE_SEGMENT) != 0)
 		return st_durable_remove(l, path);
 	st_segment_init(&s, base);
 	enum rk_err err = st_segment_open(l, &s, false);

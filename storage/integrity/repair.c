@@ -118,7 +118,7 @@ write_replacement(struct st_segment *s, const struct st_damage *d, const struct 
 static enum rk_err
 remove_indexes(struct st_log *l, struct st_segment *s)
 {
-	static const char *const suffix[] = { ".index", ".timeindex" };
+	static const char *const suffix[] = { ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX };
 	char path[PATH_MAX];
 
 	st_index_close(&s->offsets);
@@ -141,7 +141,8 @@ rewrite(struct st_log *l, struct st_segment *s, const struct st_damage *d, const
 	char draft[PATH_MAX], path[PATH_MAX];
 	struct rk_file *file;
 
-	if (!st_segment_path(l, s->base, ".log.cleaned", draft) || !st_segment_path(l, s->base, ".log", path))
+	if (!st_segment_path(l, s->base, ST_FILE_SEGMENT ST_FILE_CLEANED, draft)
+	    || !st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	/* New holes must lie below the recovery point on disk, and the journal must not refer to the old positions. */
 	enum rk_err err = st_log_sync_wait(l);

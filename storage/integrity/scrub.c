@@ -166,7 +166,7 @@ begin(struct st_log *l, int64_t offset, bool suspicion)
 	struct st_segment *g = choose_segment(l, offset, suspicion);
 	if (g != NULL && g->log != NULL && rk_tail_end(g->log, false) != RK_OK) /* the scrub reads the file itself */
 		return NULL;
-	if (g == NULL || !st_segment_path(l, g->base, ".log", path)
+	if (g == NULL || !st_segment_path(l, g->base, ST_FILE_SEGMENT, path)
 	    || rk_file_open(st_log_env(l), path, RK_OPEN_READ, &file) != RK_OK)
 		return NULL;
 	if (rk_file_pin(file) != RK_OK) {

@@ -21,7 +21,7 @@ listed(void *arg, const char *name, bool is_dir)
 	const char *suffix = st_text_offset_name(name, &f.base);
 
 	if (is_dir || suffix == NULL || !st_aside_is_name(name)
-	    || sscanf(suffix, ".log.stale-%18" SCNd64 "-%10" SCNd64, &f.end, &f.epoch) != 2
+	    || sscanf(suffix, ST_FILE_SEGMENT ".stale-%18" SCNd64 "-%10" SCNd64, &f.end, &f.epoch) != 2
 	    || (size_t)snprintf(f.suffix, sizeof f.suffix, "%s", suffix) >= sizeof f.suffix)
 		return;
 	*(struct stale_file *)rk_mem_room((void **)&all->at, all->count++, &all->cap, sizeof f) = f;

@@ -46,7 +46,7 @@ ends(const char *name, const char *tail)
 static bool
 is_leftover(const char *name)
 {
-	return name[0] == '0' && (ends(name, ".deleted") || ends(name, ".cleaned"));
+	return name[0] == '0' && (ends(name, ST_FILE_DELETED) || ends(name, ST_FILE_CLEANED));
 }
 
 static void
@@ -55,7 +55,7 @@ classify(void *arg, const char *name, bool is_dir)
 	struct contents *c = arg;
 
 	c->set_aside |= !is_dir && st_aside_is_name(name);
-	c->swap |= ends(name, ".swap");
+	c->swap |= ends(name, ST_FILE_SWAP);
 	c->leftovers |= !is_dir && is_leftover(name);
 }
 

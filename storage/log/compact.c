@@ -8,11 +8,13 @@
  * leaves, either the old segments or the new one is whole under a name that recovery knows. */
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
+#include "storage/file.tbl"
 #include "storage/log/retired.h"
 
 enum { TXN_MAX = 256 << 20, BATCH_ROOM = 512 << 20, LANE = 7, FILES = 4, TXN_EACH = 34 };
 enum { GROUP_MAX = 1 << 30 }; /* half of the largest segment, to leave room for growth */
-static const char *const suffix[FILES] = { ".log", ".index", ".timeindex", ".txnindex" };
+static const char *const suffix[FILES] = { ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX,
+	ST_FILE_TXN_INDEX };
 
 static void sync_files(struct st_compact *);
 
@@ -223,7 +225,7 @@ forget_new(struct st_compact *c)
 	rk_assert(c->group <= c->sources);
 	let_go(&c->to);
 	for (uint32_t i = 0; c->log != NULL && c->group < c->sources && i < FILES; i++)
-		(void)!remove_new(c, suffix[i], ".cleaned");
+		(void)!remove_new(c, suffix[i], ST_FILE_CLEANED);
 }
 
 /* The exchange will not come. A start would put the .swap files in the place of whatever the log has there by then. */
@@ -239,7 +241,7 @@ unswap(struct st_compact *c)
 	rk_assert(c->phase == ST_SYNCING);
 	c->swapped = false;
 	for (uint32_t i = 0; err == RK_OK && i < FILES; i++) /* the log first: it is what counts */
-		err = remove_new(c, suffix[i], ".swap");
+		err = remove_new(c, suffix[i], ST_FILE_SWAP);
 	return err == RK_OK ? rk_dir_sync(c->env, st_log_path(c->log, path)) : err;
 }
 
@@ -407,7 +409,7 @@ open_to(struct st_compact *c)
 
 	if (c->to != NULL)
 		return RK_OK;
-	if (!st_segment_path(c->log, c->source[c->group].base, ".log.cleaned", path))
+	if (!st_segment_path(c->log, c->source[c->group].base, ST_FILE_SEGMENT ST_FILE_CLEANED, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(st_log_env(c->log), path, RK_OPEN_CREATE, &f);
 	if (err != RK_OK)
@@ -514,7 +516,7 @@ spill(struct st_compact *c, const char *kind, const struct st_buffer *b)
 	char path[PATH_MAX], name[32];
 	struct rk_file *f;
 
-	snprintf(name, sizeof name, "%s.cleaned", kind);
+	snprintf(name, sizeof name, "%s" ST_FILE_CLEANED, kind);
 	if (!st_segment_path(c->log, c->source[c->group].base, name, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(st_log_env(c->log), path, RK_OPEN_CREATE, &f);
@@ -547,9 +549,10 @@ spill_aborted(struct st_compact *c)
 		rk_put64(p + 26, (uint64_t)t[i].stable);
 	}
 	bool replaces = !c->log->hot->seg[st_log_floor(c->log, c->source[c->group].base)].txn_none;
-	enum rk_err err = n > 0 || replaces ? spill(c, ".txnindex", &lines) : remove_new(c, ".txnindex", ".cleaned");
+	enum rk_err err = n > 0 || replaces ? spill(c, ST_FILE_TXN_INDEX, &lines)
+	    : remove_new(c, ST_FILE_TXN_INDEX, ST_FILE_CLEANED);
 	if (err == RK_OK)
-		err = remove_new(c, ".txnindex", ".swap");
+		err = remove_new(c, ST_FILE_TXN_INDEX, ST_FILE_SWAP);
 	rk_mem_put(lines.at);
 	return err;
 }
@@ -565,8 +568,8 @@ rename_one(struct st_compact *c, const char *kind, const char *from_tail, const 
 	if (!st_segment_path(c->log, base, a, from) || !st_segment_path(c->log, base, b, to))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_with_reserve(c->log->dir,
-	    strcmp(kind, ".log") == 0 ? rk_file_rename(c->to, to) : rk_path_rename(st_log_env(c->log), from, to));
-	return err == RK_NOT_FOUND && strcmp(kind, ".txnindex") == 0 && c->aborted.len == 0 ? RK_OK : err;
+	    strcmp(kind, ST_FILE_SEGMENT) == 0 ? rk_file_rename(c->to, to) : rk_path_rename(st_log_env(c->log), from, to));
+	return err == RK_NOT_FOUND && strcmp(kind, ST_FILE_TXN_INDEX) == 0 && c->aborted.len == 0 ? RK_OK : err;
 }
 
 static enum rk_err
@@ -609,14 +612,14 @@ exchange(struct st_compact *c)
 		err = st_log_drop_segment(l, at);
 	}
 	if (err == RK_OK)
-		err = rename_all(c, ".swap", "");
+		err = rename_all(c, ST_FILE_SWAP, "");
 	if (err != RK_OK) {
 		l->incomplete = true;
 		st_log_break(l, "the compacted segments could not be swapped in", err);
 		return err;
 	}
 	if (c->aborted.len == 0)
-		(void)!remove_new(c, ".txnindex", ""); /* see spill_aborted */
+		(void)!remove_new(c, ST_FILE_TXN_INDEX, ""); /* see spill_aborted */
 	st_segment_init(&s, c->source[c->group].base);
 	s.log = c->to;
 	s.bytes = c->to_bytes;
@@ -706,7 +709,7 @@ files_synced(struct st_compact *c)
 		err = RK_NOT_FOUND;
 	c->swapped = err == RK_OK;
 	if (err == RK_OK)
-		err = rename_all(c, ".cleaned", ".swap");
+		err = rename_all(c, ST_FILE_CLEANED, ST_FILE_SWAP);
 	if (err == RK_OK)
 		err = rk_file_open(c->env, st_log_path(c->log, path), RK_OPEN_READ, &c->part[0]);
 	if (err != RK_OK) {
@@ -762,9 +765,9 @@ sync_files(struct st_compact *c)
 	}
 	rk_file_hold(c->to);
 	c->part[c->parts++] = c->to;
-	err = spill(c, ".index", &c->offsets);
+	err = spill(c, ST_FILE_OFFSET_INDEX, &c->offsets);
 	if (err == RK_OK)
-		err = spill(c, ".timeindex", &c->times);
+		err = spill(c, ST_FILE_TIME_INDEX, &c->times);
 	if (err == RK_OK)
 		err = spill_aborted(c);
 	c->sync_err = err;

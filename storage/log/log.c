@@ -11,7 +11,7 @@ write_id(struct st_log *l, struct rk_uuid id, bool sync)
 	char path[PATH_MAX], text[ID_TEXT], b64[RK_UUID_TEXT];
 	struct rk_file *f;
 
-	if (!st_log_file(l, "partition.metadata", path))
+	if (!st_log_file(l, ST_FILE_TOPIC_ID, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
 	if (err != RK_OK)
@@ -106,9 +106,9 @@ unmake(struct st_log *l)
 {
 	char path[PATH_MAX];
 
-	if (l->has_id && st_log_file(l, "partition.metadata", path))
+	if (l->has_id && st_log_file(l, ST_FILE_TOPIC_ID, path))
 		(void)!rk_path_remove(st_log_env(l), path);
-	if (l->hot->count > 0 && st_segment_path(l, 0, ".log", path))
+	if (l->hot->count > 0 && st_segment_path(l, 0, ST_FILE_SEGMENT, path))
 		(void)!rk_path_remove(st_log_env(l), path);
 	(void)!rk_path_remove(st_log_env(l), st_log_path(l, path));
 }

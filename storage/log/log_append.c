@@ -411,7 +411,7 @@ st_log_written_ms(struct st_log *l)
 	const struct st_segment *s = st_log_active(l);
 	while (s > l->hot->seg && s->bytes == 0)
 		s--;
-	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ".log", path))
+	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
 		return -1;
 	int64_t ms = e->world->path_changed_ms(e, path);
 	return ms == INT64_MAX ? -1 : ms;

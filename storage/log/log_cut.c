@@ -248,7 +248,7 @@ forget_epochs(struct st_log *l)
 
 	if (err != RK_OK || !l->hot->epochs_dirty)
 		return err;
-	if (st_log_file(l, "leader-epoch-checkpoint", path))
+	if (st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
 		err = st_dir_unlink(l->dir, path);
 	return err == RK_OK || err == RK_NOT_FOUND ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }

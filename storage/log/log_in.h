@@ -17,6 +17,7 @@
 #ifndef ST_LOG_IN_H
 #define ST_LOG_IN_H
 #include "storage/integrity/damage.h"
+#include "storage/file.tbl"
 #include "storage/integrity/read_check.h"
 #include "storage/integrity/sweep.h"
 #include "storage/dir/dir.h"
@@ -315,7 +316,6 @@ st_whole_blocks(int64_t bytes)
 }
 
 /* --- paths.c */
-#define ST_CLEAN_SHUTDOWN ".kafka_cleanshutdown"
 bool st_dir_file(const struct st_dir *, const char *name, char to[PATH_MAX]);
 bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
 /* The path of a file of the log; false: too long. */

@@ -49,7 +49,7 @@ add_segment(struct st_log *l, int64_t base)
 		err = preallocate(l, s.log);
 	if (err != RK_OK) {
 		/* A name without a segment would be taken for one by the next start. */
-		if (s.log != NULL && st_segment_path(l, base, ".log", path))
+		if (s.log != NULL && st_segment_path(l, base, ST_FILE_SEGMENT, path))
 			(void)!st_dir_unlink(l->dir, path);
 		st_durable_segment_added(l);
 		st_segment_close(&s);
@@ -133,7 +133,7 @@ st_log_roll(struct st_log *l, int64_t base)
 enum rk_err
 st_log_drop_segment(struct st_log *l, uint32_t at)
 {
-	static const char *const suffix[] = {".log", ".index", ".timeindex", ".txnindex"};
+	static const char *const suffix[] = {ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX, ST_FILE_TXN_INDEX};
 	struct st_segment *s = &l->hot->seg[at];
 	char from[PATH_MAX], to[PATH_MAX], gone[32];
 
@@ -144,7 +144,7 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 	if (st_account_drop(l, s->base) && !explained && st_manifest_settle(l->dir) == RK_KAFKA_STORAGE_ERROR)
 		return RK_KAFKA_STORAGE_ERROR; /* a full disk does not prevent it: a crash then raises a false alarm */
 	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
-		snprintf(gone, sizeof gone, "%s.deleted", suffix[i]);
+		snprintf(gone, sizeof gone, "%s" ST_FILE_DELETED, suffix[i]);
 		if (!st_segment_path(l, s->base, suffix[i], from)
 		    || !st_segment_path(l, s->base, gone, to))
 			return RK_KAFKA_STORAGE_ERROR;

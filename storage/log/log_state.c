@@ -22,7 +22,7 @@ st_log_load_epochs(struct st_log *l, struct st_epochs *e)
 	struct rk_str text;
 
 	e->count = 0;
-	if (!st_log_file(l, "leader-epoch-checkpoint", path))
+	if (!st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, STATE_MAX);
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, &a, &text);
@@ -43,7 +43,7 @@ st_log_save_epochs(struct st_log *l, int64_t below)
 	rk_assert(l->hot != NULL && below >= 0);
 	rk_arena_init(&a, STATE_MAX);
 	struct rk_str text = st_epochs_write(&l->hot->epochs, &a);
-	if (text.len >= 0 && st_log_file(l, "leader-epoch-checkpoint", path))
+	if (text.len >= 0 && st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
 		err = rk_env_spill(st_log_env(l), path, text.at, (uint32_t)text.len);
 	rk_arena_free(&a);
 	if (err == RK_NO_SPACE) {
@@ -132,7 +132,7 @@ write_file(struct st_log *l, int64_t offset, const char *suffix, struct rk_str b
 enum rk_err
 st_log_remove_snapshot(struct st_log *l, int64_t offset)
 {
-	static const char *const suffix[] = {".batches", ".snapshot"};
+	static const char *const suffix[] = {ST_FILE_PRODUCER_BATCHES, ST_FILE_PRODUCERS};
 	char path[PATH_MAX];
 
 	rk_assert(offset >= 0);
@@ -174,9 +174,9 @@ st_log_write_snapshot(struct st_log *l, int64_t offset)
 	rk_assert(l->hot->producers != NULL && offset >= l->end);
 	rk_arena_init(&a, STATE_MAX);
 	st_producers_write(l->hot->producers, &a, &kafka, &more);
-	enum rk_err err = a.over ? RK_NO_MEMORY : write_file(l, offset, ".snapshot", kafka);
+	enum rk_err err = a.over ? RK_NO_MEMORY : write_file(l, offset, ST_FILE_PRODUCERS, kafka);
 	if (err == RK_OK && more.len > 0)
-		err = write_file(l, offset, ".batches", more);
+		err = write_file(l, offset, ST_FILE_PRODUCER_BATCHES, more);
 	rk_arena_free(&a);
 	return err;
 }
@@ -227,9 +227,9 @@ st_log_inherit_producers(struct st_log *l, const struct st_producers *from)
 	rk_arena_init(&a, STATE_MAX);
 	st_producers_write(own, &a, &kafka, &more);
 	/* The companion counts only with its snapshot, so a crash leaves everything or nothing. */
-	enum rk_err err = a.over ? RK_NO_MEMORY : st_with_reserve(l->dir, replace_file(l, ".batches", more));
+	enum rk_err err = a.over ? RK_NO_MEMORY : st_with_reserve(l->dir, replace_file(l, ST_FILE_PRODUCER_BATCHES, more));
 	if (err == RK_OK)
-		err = st_with_reserve(l->dir, replace_file(l, ".snapshot", kafka));
+		err = st_with_reserve(l->dir, replace_file(l, ST_FILE_PRODUCERS, kafka));
 	rk_arena_free(&a);
 	if (err == RK_OK)
 		keep_stray(l, l->end); /* or st_log_snapshot would overwrite it in place */
@@ -263,7 +263,7 @@ snapshots_only(void *arg, const char *name, bool is_dir)
 	struct offsets *o = arg;
 	int64_t v;
 
-	if (is_dir || strlen(name) != SNAPSHOT_NAME || strcmp(name + 20, ".snapshot") != 0
+	if (is_dir || strlen(name) != SNAPSHOT_NAME || strcmp(name + 20, ST_FILE_PRODUCERS) != 0
 	    || !rk_str_int((struct rk_str){name, 20}, &v) || v < 0)
 		return;
 	*(int64_t *)rk_mem_room((void **)&o->at, o->count, &o->cap, sizeof v) = v;
@@ -277,11 +277,11 @@ read_snapshot(struct st_log *l, int64_t offset)
 	struct rk_arena a;
 	struct rk_str kafka, more = RK_STR_NULL;
 
-	if (!st_segment_path(l, offset, ".snapshot", path))
+	if (!st_segment_path(l, offset, ST_FILE_PRODUCERS, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, STATE_MAX);
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, &a, &kafka);
-	if (err == RK_OK && st_segment_path(l, offset, ".batches", path)
+	if (err == RK_OK && st_segment_path(l, offset, ST_FILE_PRODUCER_BATCHES, path)
 	    && rk_env_slurp(st_log_env(l), path, &a, &more) != RK_OK)
 		more = RK_STR_NULL;
 	l->hot->ours |= more.len >= 0;
@@ -517,7 +517,7 @@ st_log_snapshot_at(struct st_log *l, int64_t offset, struct rk_arena *a, struct 
 	bool all_known = l->hot->all_known;
 	char path[PATH_MAX];
 
-	if (!is_base(l, offset) || !st_segment_path(l, offset, ".snapshot", path))
+	if (!is_base(l, offset) || !st_segment_path(l, offset, ST_FILE_PRODUCERS, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	l->hot->producers = st_producers_new();
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, a, bytes);

@@ -51,7 +51,7 @@ st_segment_open(struct st_log *l, struct st_segment *s, bool make)
 	rk_assert(s->base >= 0);
 	if (s->log != NULL)
 		return RK_OK;
-	if (!st_segment_path(l, s->base, ".log", path))
+	if (!st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err =
 	    rk_file_open(st_log_env(l), path, make ? RK_OPEN_CREATE : RK_OPEN_WRITE, &s->log);
@@ -64,7 +64,7 @@ st_segment_open(struct st_log *l, struct st_segment *s, bool make)
 static const char *
 suffix_of(const struct st_index *x)
 {
-	return x->width == ST_OFFSETS ? ".index" : ".timeindex";
+	return x->width == ST_OFFSETS ? ST_FILE_OFFSET_INDEX : ST_FILE_TIME_INDEX;
 }
 
 /* Makes sure that there is a file to write entries to. A file that should be empty is made so: it
@@ -176,7 +176,7 @@ drop_times(struct st_log *l, struct st_segment *s)
 
 	st_index_close(&s->times);
 	s->times.known = true;
-	if (st_segment_path(l, s->base, ".timeindex", path))
+	if (st_segment_path(l, s->base, ST_FILE_TIME_INDEX, path))
 		(void)!st_durable_remove(l, path);
 }
 
@@ -208,7 +208,7 @@ begin_times_draft(struct st_log *l, struct st_segment *s)
 	char path[PATH_MAX];
 
 	drop_times(l, s);
-	if (!st_segment_path(l, s->base, ".timeindex.draft.deleted", path))
+	if (!st_segment_path(l, s->base, ST_FILE_TIME_INDEX ".draft" ST_FILE_DELETED, path))
 		return;
 	if (st_index_open(&s->times, st_log_env(l), path, true) != RK_OK || rk_file_truncate(s->times.file, 0) != RK_OK)
 		drop_times(l, s);
@@ -219,7 +219,7 @@ install_times_draft(struct st_log *l, struct st_segment *s)
 {
 	char path[PATH_MAX];
 
-	if (rk_file_sync_wait(s->times.file) != RK_OK || !st_segment_path(l, s->base, ".timeindex", path)
+	if (rk_file_sync_wait(s->times.file) != RK_OK || !st_segment_path(l, s->base, ST_FILE_TIME_INDEX, path)
 	    || rk_file_rename(s->times.file, path) != RK_OK)
 		drop_times(l, s);
 }
@@ -336,7 +336,7 @@ modified_ms(struct st_log *l, const struct st_segment *s)
 	struct rk_env *e = st_log_env(l);
 	char path[PATH_MAX];
 
-	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ".log", path))
+	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
 		return -1;
 	return e->world->path_changed_ms(e, path);
 }
@@ -693,7 +693,7 @@ st_segment_abort(struct st_log *l, struct st_segment *s, const struct st_aborted
 
 	rk_assert(a->producer_id >= 0 && a->last >= s->base);
 	rk_assert(a->first >= 0 && a->last >= a->first);
-	if (!st_segment_path(l, s->base, ".txnindex", path))
+	if (!st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_put16(entry, 0);
 	rk_put64(entry + 2, (uint64_t)a->producer_id);
@@ -726,7 +726,7 @@ st_segment_aborted(struct st_log *l, struct st_segment *s, struct rk_arena *a,
 	*out = NULL;
 	if (s->txn_none)
 		return RK_OK;
-	if (!st_segment_path(l, s->base, ".txnindex", path))
+	if (!st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, a, &text);
 	if ((err == RK_OK || err == RK_NOT_FOUND) && !st_check_aborts_match(l, s->base, err == RK_OK ? text : RK_STR_NULL))
@@ -770,7 +770,7 @@ st_segment_cut_aborted(struct st_log *l, struct st_segment *s, int64_t offset)
 	rk_arena_free(&a);
 	if (err != RK_OK)
 		return err;
-	if (!st_segment_path(l, s->base, ".txnindex", path))
+	if (!st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	err = rk_file_open(st_log_env(l), path, RK_OPEN_WRITE, &f);
 	if (err != RK_OK)

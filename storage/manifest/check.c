@@ -42,9 +42,9 @@ mark_missing(struct st_dir *d, const struct st_entry *e, st_listed *s, bool read
 {
 	if (s->end <= e->start) /* its records are deleted */
 		return false;
-	s->lacks_records |= differs(d, e, s->base, ".log", s->bytes, NULL);
+	s->lacks_records |= differs(d, e, s->base, ST_FILE_SEGMENT, s->bytes, NULL);
 	s->lacks_aborts |=
-	    s->aborts_len > 0 && differs(d, e, s->base, ".txnindex", s->aborts_len, read_aborts ? &s->aborts_crc : NULL);
+	    s->aborts_len > 0 && differs(d, e, s->base, ST_FILE_TXN_INDEX, s->aborts_len, read_aborts ? &s->aborts_crc : NULL);
 	return s->lacks_records || s->lacks_aborts;
 }
 
@@ -66,9 +66,10 @@ was_changing(struct st_dir *d, const struct st_entry *e, uint32_t at)
 	if (s->bytes == ST_UNKNOWN_SEGMENTS)
 		return st_entry_bases(d, e).first <= s->base; /* they were put back */
 	/* Recovery completes a compaction or rolls it back. For the other case, see st_log_drop_segment. */
-	return st_entry_has_file(d, e, s->base, ".log.swap")
+	return st_entry_has_file(d, e, s->base, ST_FILE_SEGMENT ST_FILE_SWAP)
 	    || (at == 0 && !d->was_clean && s->lacks_records && s->base >= e->cleaned
-		&& st_entry_has_file(d, e, s->base, ".log.deleted") && differs(d, e, s->base, ".log", 0, NULL));
+		&& st_entry_has_file(d, e, s->base, ST_FILE_SEGMENT ST_FILE_DELETED)
+		&& differs(d, e, s->base, ST_FILE_SEGMENT, 0, NULL));
 }
 
 /* Recovery rewrites the entries from the recovery point on. Those before it must have been checked. */
@@ -120,14 +121,14 @@ prefetch_log(void *arg)
 	char path[PATH_MAX];
 
 	if (x->count == 0) { /* the lookup reads the folder, whether or not it has this file */
-		if (st_entry_segment_path(p->dir, p->entry, 0, ".log", path))
+		if (st_entry_segment_path(p->dir, p->entry, 0, ST_FILE_SEGMENT, path))
 			p->dir->env->world->job_prefetch(path, 0, 0);
 		return;
 	}
 	for (const st_listed *s = x->at; s < x->at + x->count; s++) {
-		if (st_entry_segment_path(p->dir, p->entry, s->base, ".log", path))
+		if (st_entry_segment_path(p->dir, p->entry, s->base, ST_FILE_SEGMENT, path))
 			p->dir->env->world->job_prefetch(path, 0, 0); /* only the inode */
-		if (s->aborts_len > 0 && st_entry_segment_path(p->dir, p->entry, s->base, ".txnindex", path))
+		if (s->aborts_len > 0 && st_entry_segment_path(p->dir, p->entry, s->base, ST_FILE_TXN_INDEX, path))
 			p->dir->env->world->job_prefetch(path, 0, s->aborts_len);
 	}
 }

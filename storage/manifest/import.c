@@ -187,7 +187,7 @@ take_segments(struct st_dir *d, struct st_entry *e, const char *p, uint32_t coun
 		st_listed s = {.base = (int64_t)rk_get64(p), .end = (int64_t)rk_get64(p + 8),
 		    .aborts_end = (int64_t)rk_get64(p + 16), .aborts_seen = (int64_t)rk_get64(p + 24), .bytes = rk_get32(p + 32),
 		    .aborts_len = rk_get32(p + 36), .aborts_crc = rk_get32(p + 40)};
-		if (s.base >= 0 && s.end > s.base && (clean || !st_entry_has_file(d, e, s.base, ".log.deleted")))
+		if (s.base >= 0 && s.end > s.base && (clean || !st_entry_has_file(d, e, s.base, ST_FILE_SEGMENT ST_FILE_DELETED)))
 			*st_account_list(d, e, s.base) = s;
 	}
 }

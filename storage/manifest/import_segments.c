@@ -30,12 +30,12 @@ note_file(void *arg, const char *name, bool is_dir)
 
 	if (is_dir || suffix == NULL)
 		return;
-	all->unfinished |= strstr(suffix, ".swap") != NULL;
-	if (strcmp(suffix, ".log") == 0)
+	all->unfinished |= strstr(suffix, ST_FILE_SWAP) != NULL;
+	if (strcmp(suffix, ST_FILE_SEGMENT) == 0)
 		f.kind = SEGMENT;
-	else if (strstr(suffix, ".deleted") != NULL)
+	else if (strstr(suffix, ST_FILE_DELETED) != NULL)
 		f.kind = DELETED;
-	else if (strcmp(suffix, ".index") == 0) /* a deletion takes it right after the segment */
+	else if (strcmp(suffix, ST_FILE_OFFSET_INDEX) == 0) /* a deletion takes it right after the segment */
 		f.kind = ORPHAN;
 	else
 		return;
@@ -77,7 +77,8 @@ ends_at(struct st_dir *d, const struct st_entry *e, int64_t base, int64_t end)
 	uint64_t size = 0;
 
 	st_segment_init(&s, base);
-	if (!st_entry_segment_path(d, e, base, ".log", path) || rk_file_open(d->env, path, RK_OPEN_READ, &s.log) != RK_OK)
+	if (!st_entry_segment_path(d, e, base, ST_FILE_SEGMENT, path)
+	    || rk_file_open(d->env, path, RK_OPEN_READ, &s.log) != RK_OK)
 		return false;
 	enum rk_err err = rk_file_size(s.log, &size);
 	s.bytes = (uint32_t)rk_min(size, INT32_MAX);

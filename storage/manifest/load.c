@@ -61,7 +61,7 @@ static enum rk_err
 take_marker(struct st_dir *d, enum st_load how, struct rk_arena *a, struct rk_str *text)
 {
 	char path[PATH_MAX];
-	enum rk_err err = st_dir_file(d, ST_CLEAN_SHUTDOWN, path) ? rk_env_slurp(d->env, path, a, text)
+	enum rk_err err = st_dir_file(d, ST_FILE_CLEAN_SHUTDOWN, path) ? rk_env_slurp(d->env, path, a, text)
 								  : RK_KAFKA_STORAGE_ERROR;
 
 	if (err != RK_OK || how >= ST_LOAD_STOPPED)

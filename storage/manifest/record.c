@@ -33,7 +33,7 @@ record_aborts(struct st_log *l, struct st_segment *s, st_listed *x, int64_t limi
 	struct rk_file *f;
 	uint32_t had = x->aborts_len;
 
-	if (limit <= rk_max(x->aborts_seen, s->base) || !st_segment_path(l, s->base, ".txnindex", path))
+	if (limit <= rk_max(x->aborts_seen, s->base) || !st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		return;
 	enum rk_err err = s->txn_none ? RK_NOT_FOUND : rk_file_open(st_log_env(l), path, RK_OPEN_READ, &f);
 	s->txn_none = err == RK_NOT_FOUND && had == 0;

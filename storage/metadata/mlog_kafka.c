@@ -1,5 +1,6 @@
 /* mlog_kafka.c - reads and writes Apache Kafka's files of the metadata log. See mlog_kafka.h. */
 #include "storage/metadata/mlog_kafka.h"
+#include "storage/file.tbl"
 #include "storage/text.h"
 #include "base/formats/json.h"
 #include "base/mem.h"
@@ -35,16 +36,16 @@ listed(void *arg, const char *name, bool is_dir)
 	if (is_dir || !JOIN(f.name, "%s", name))
 		return;
 	if (suffix != NULL) {
-		if (strcmp(suffix, ".log") == 0)
+		if (strcmp(suffix, ST_FILE_SEGMENT) == 0)
 			f.kind = SEGMENT;
-		if (strcmp(suffix, ".snapshot") == 0)
+		if (strcmp(suffix, ST_FILE_PRODUCERS) == 0)
 			f.kind = PRODUCERS;
-		if (strlen(suffix) == 22 && strcmp(suffix + 11, ".checkpoint") == 0
+		if (strlen(suffix) == 22 && strcmp(suffix + 11, ST_FILE_METADATA_SNAPSHOT) == 0
 		    && rk_str_int((struct rk_str){ suffix + 1, 10 }, &epoch) && epoch <= INT32_MAX)
 			f.kind = CHECKPOINT, f.id.epoch = (int32_t)epoch;
 	} else if (strcmp(name, "quorum-state") == 0) {
 		f.kind = VOTE;
-	} else if (strcmp(name, "leader-epoch-checkpoint") != 0 && strcmp(name, "partition.metadata") != 0) {
+	} else if (strcmp(name, ST_FILE_LEADER_EPOCHS) != 0 && strcmp(name, ST_FILE_TOPIC_ID) != 0) {
 		return;
 	}
 	*(struct file *)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof f) = f;
@@ -353,7 +354,7 @@ st_kafkas_bar(struct rk_env *env, const char *folder, bool barred)
 	char path[PATH_MAX];
 	struct rk_file *f;
 
-	if (!JOIN(path, "%s/" ST_KAFKAS_BAR, folder))
+	if (!JOIN(path, "%s/" ST_FILE_KAFKA_BAR, folder))
 		return RK_KAFKA_STORAGE_ERROR;
 	bool is = rk_file_open(env, path, RK_OPEN_READ, &f) == RK_OK;
 	if (is)
@@ -379,8 +380,8 @@ write_segment(struct st_mlog *log, const char *folder, int64_t *at, st_kafkas_ba
 	struct rk_str piece;
 
 	rk_assert(*at <= end);
-	enum rk_err err = JOIN(path, "%s/%020" PRId64 ".log", folder, *at) ? rk_file_open(log->env, path, RK_OPEN_CREATE, &f)
-	    : RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = JOIN(path, "%s/%020" PRId64 ST_FILE_SEGMENT, folder, *at)
+	    ? rk_file_open(log->env, path, RK_OPEN_CREATE, &f) : RK_KAFKA_STORAGE_ERROR;
 	if (err != RK_OK)
 		return err;
 	rk_arena_init(&a, SIZE_MAX);
@@ -430,11 +431,11 @@ st_kafkas_write(struct st_mlog *log, const char *folder, st_kafkas_batch *each, 
 		    info->epoch[i].start);
 	rk_assert(len < room);
 	if (err == RK_OK)
-		err = write_small(log->env, folder, "leader-epoch-checkpoint", epochs);
+		err = write_small(log->env, folder, ST_FILE_LEADER_EPOCHS, epochs);
 	rk_mem_put(epochs);
 	rk_assert(err != RK_OK || at == info->end);
 	return err != RK_OK ? err
-	    : write_small(log->env, folder, "partition.metadata", "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ");
+	    : write_small(log->env, folder, ST_FILE_TOPIC_ID, "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ");
 }
 
 enum rk_err

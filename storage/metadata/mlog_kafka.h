@@ -7,7 +7,6 @@
 #include "storage/metadata/mlog.h"
 
 /* Kafka takes it for a segment, cannot read its offset, and ends with this name in its last words. */
-#define ST_KAFKAS_BAR "run-rookery-storage-give-back-first.log"
 #define ST_KAFKAS_KEPT "kafka" /* the folder inside, where its files lie after a takeover */
 enum { ST_KAFKAS_WHY = 512 };
 

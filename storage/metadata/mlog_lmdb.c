@@ -20,6 +20,7 @@
 #include <lmdb.h>
 #include <sys/stat.h>
 #include "storage/metadata/map.h"
+#include "storage/file.tbl"
 #include "storage/metadata/mdb.h"
 #include "storage/metadata/mlog.h"
 #include "storage/metadata/mlog_file.h"
@@ -565,7 +566,7 @@ load(struct lmdb *l)
 enum rk_err
 st_mlog_open(struct rk_env *env, const char *dir, uint32_t lane, struct st_mlog **out)
 {
-	static const char name[] = "/log.mdb";
+	static const char name[] = "/" ST_FILE_METADATA_LOG;
 	size_t n = strlen(dir);
 	struct lmdb *l = rk_mem_get(sizeof *l + n + sizeof name);
 	const char *doing = "opening";

@@ -15,6 +15,7 @@
  *
  * This file does its own I/O, as LMDB beneath it does; it is built without the poison. */
 #include "storage/metadata/frozen.h"
+#include "storage/file.tbl"
 #include "storage/metadata/map.h"
 #include "storage/metadata/mdb.h"
 #include "storage/metadata/table.h"
@@ -262,7 +263,7 @@ remove_work_files(const struct st_tables *t)
 
 	if (dir < 0)
 		return;
-	unlinkat(dir, "work.mdb", 0);
+	unlinkat(dir, ST_FILE_WORK_IMAGE, 0);
 	unlinkat(dir, "load.mdb", 0);
 	close(dir);
 }

@@ -4,6 +4,7 @@
 #include <lmdb.h>
 #include <sys/stat.h>
 #include "storage/metadata/mdb.h"
+#include "storage/file.tbl"
 #include "storage/metadata/table_file.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -63,7 +64,7 @@ format_marker(char to[MARKER_BYTES], const char *line, uint32_t data_crc)
 static int
 read_marker(int dir, char to[MARKER_BYTES], size_t *len)
 {
-	int fd = openat(dir, "clean", O_RDONLY | O_CLOEXEC);
+	int fd = openat(dir, ST_FILE_IMAGE_CHECKSUM, O_RDONLY | O_CLOEXEC);
 
 	if (fd < 0)
 		return errno == ENOENT ? ST_FILE_UNMARKED : errno;
@@ -107,7 +108,7 @@ st_table_file_load(const char *folder, int memory_fd)
 		return errno;
 	int rc = read_marker(dir, marker, &len);
 	if (rc == 0) {
-		int fd = openat(dir, "data.mdb", O_RDONLY | O_CLOEXEC);
+		int fd = openat(dir, ST_FILE_IMAGE, O_RDONLY | O_CLOEXEC);
 		rc = fd < 0 ? errno : load_data(fd, memory_fd, marker, len);
 		if (fd >= 0)
 			close(fd);
@@ -127,7 +128,7 @@ unverified_bytes(const char *folder)
 
 	if (dir < 0)
 		return 0;
-	int fd = read_marker(dir, marker, &len) == ST_FILE_NO_CHECKSUM ? openat(dir, "data.mdb", O_RDONLY | O_CLOEXEC) : -1;
+	int fd = read_marker(dir, marker, &len) == ST_FILE_NO_CHECKSUM ? openat(dir, ST_FILE_IMAGE, O_RDONLY | O_CLOEXEC) : -1;
 	close(dir);
 	if (fd < 0)
 		return 0;
@@ -167,8 +168,8 @@ st_table_file_unverified_row(const char *folder, uint32_t table, const char *key
 static void
 remove_files(int dir)
 {
-	unlinkat(dir, "clean", 0);
-	unlinkat(dir, "data.mdb", 0);
+	unlinkat(dir, ST_FILE_IMAGE_CHECKSUM, 0);
+	unlinkat(dir, ST_FILE_IMAGE, 0);
 	unlinkat(dir, "lock.mdb", 0);
 }
 
@@ -196,14 +197,14 @@ write_files(int dir, int memory_fd, size_t txn)
 	uint32_t crc;
 	int fd;
 
-	if (fstat(memory_fd, &st) != 0 || (fd = create(dir, "data.mdb")) < 0)
+	if (fstat(memory_fd, &st) != 0 || (fd = create(dir, ST_FILE_IMAGE)) < 0)
 		return errno;
 	int rc = finish(fd, copy(memory_fd, fd, st.st_size, &crc));
 	if (rc != 0)
 		return rc;
 	snprintf(line, sizeof line, "size %lld txn %zu\n", (long long)st.st_size, txn);
 	size_t len = format_marker(marker, line, crc);
-	if ((fd = create(dir, "clean")) < 0)
+	if ((fd = create(dir, ST_FILE_IMAGE_CHECKSUM)) < 0)
 		return errno;
 	rc = finish(fd, write_all(fd, marker, len, 0));
 	return rc == 0 && fsync(dir) != 0 ? errno : rc;
@@ -232,7 +233,7 @@ st_table_file_unmark(const char *folder)
 
 	if (dir < 0)
 		return errno == ENOENT ? 0 : errno;
-	int rc = (unlinkat(dir, "clean", 0) != 0 && errno != ENOENT) || fsync(dir) != 0 ? errno : 0;
+	int rc = (unlinkat(dir, ST_FILE_IMAGE_CHECKSUM, 0) != 0 && errno != ENOENT) || fsync(dir) != 0 ? errno : 0;
 	close(dir);
 	return rc;
 }

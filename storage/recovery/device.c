@@ -92,7 +92,7 @@ st_verify_take_errors(struct st_log *l, struct st_segment *s)
 		(void)rk_file_take_error(s->offsets.file);
 	if (s->times.file != NULL)
 		(void)rk_file_take_error(s->times.file);
-	if (!s->txn_none && st_segment_path(l, s->base, ".txnindex", path)
+	if (!s->txn_none && st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path)
 	    && rk_file_open(st_log_env(l), path, RK_OPEN_READ, &f) == RK_OK) {
 		(void)rk_file_take_error(f);
 		rk_file_drop(f);
@@ -163,9 +163,9 @@ static enum rk_err
 add_snapshot(struct st_log *l, struct st_verify *v, int64_t offset)
 {
 	char path[PATH_MAX];
-	enum rk_err err = st_segment_path(l, offset, ".snapshot", path) ? add_path(l, v, path) : RK_OK;
+	enum rk_err err = st_segment_path(l, offset, ST_FILE_PRODUCERS, path) ? add_path(l, v, path) : RK_OK;
 
-	return err == RK_OK && st_segment_path(l, offset, ".batches", path) ? add_path(l, v, path) : err;
+	return err == RK_OK && st_segment_path(l, offset, ST_FILE_PRODUCER_BATCHES, path) ? add_path(l, v, path) : err;
 }
 
 static void
@@ -202,7 +202,7 @@ plan(struct st_log *l, struct st_verify *v)
 	rk_assert(u->count > 0 && u->end <= l->end);
 	for (uint32_t i = 0; err == RK_OK && i < u->count; i++)
 		err = add_segment(l, v, &u->range[i]);
-	if (err == RK_OK && u->from == 0 && st_log_file(l, "partition.metadata", path))
+	if (err == RK_OK && u->from == 0 && st_log_file(l, ST_FILE_TOPIC_ID, path))
 		err = add_path(l, v, path);
 	return err;
 }

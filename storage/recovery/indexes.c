@@ -2,6 +2,7 @@
 #include "storage/recovery/steps.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
+#include "storage/file.tbl"
 
 enum { BLOCK = 65536 };
 
@@ -47,10 +48,10 @@ open_raw(struct st_log *l, struct st_segment *s)
 {
 	char path[PATH_MAX];
 
-	if (!st_segment_path(l, s->base, ".index", path))
+	if (!st_segment_path(l, s->base, ST_FILE_OFFSET_INDEX, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_index_open(&s->offsets, st_log_env(l), path, false);
-	if (err != RK_OK || !st_segment_path(l, s->base, ".timeindex", path))
+	if (err != RK_OK || !st_segment_path(l, s->base, ST_FILE_TIME_INDEX, path))
 		return err;
 	return st_index_open(&s->times, st_log_env(l), path, false);
 }

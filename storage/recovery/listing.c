@@ -4,6 +4,7 @@
  * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
  * it was not finished, and the original segment is still there). */
 #include "storage/recovery/steps.h"
+#include "storage/file.tbl"
 #include "storage/text.h"
 #include "base/direct/tail.h"
 #include "base/mem.h"
@@ -13,7 +14,7 @@
 
 enum { NEWEST = 16, TXN_EACH = 34 };
 
-static const char *const suffix[] = {".log", ".index", ".timeindex", ".txnindex"};
+static const char *const suffix[] = {ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX, ST_FILE_TXN_INDEX};
 
 struct listing {
 	struct st_log *log;
@@ -54,19 +55,19 @@ listed(void *arg, const char *name, bool is_dir)
 
 	if (is_dir || kind == NULL || st_rebuild_marker(name, &x->rebuild))
 		return;
-	if (ends(name, ".deleted") || ends(name, ".cleaned")) {
-		if (ends(name, ".cleaned"))
+	if (ends(name, ST_FILE_DELETED) || ends(name, ST_FILE_CLEANED)) {
+		if (ends(name, ST_FILE_CLEANED))
 			x->cleaned = rk_min(x->cleaned, base);
 		if (st_log_file(x->log, name, path))
 			st_dir_remove_later(x->log->dir, path, false, 0);
-	} else if (strcmp(kind, ".log.swap") == 0) {
+	} else if (strcmp(kind, ST_FILE_SEGMENT ST_FILE_SWAP) == 0) {
 		push(&x->swap, &x->swaps, &x->swap_cap, base);
-	} else if (ends(name, ".swap")) {
+	} else if (ends(name, ST_FILE_SWAP)) {
 		push(&x->index_swap, &x->index_swaps, &x->index_swap_cap, base);
-	} else if (strcmp(kind, ".log") == 0) {
+	} else if (strcmp(kind, ST_FILE_SEGMENT) == 0) {
 		push(&x->base, &x->count, &x->cap, base);
 	} else {
-		if (ends(name, "index") || ends(name, ST_TAG_SUFFIX))
+		if (ends(name, "index") || ends(name, ST_FILE_JOURNAL_TAG))
 			x->companion = rk_max(x->companion, base);
 		st_tags_listed(x->tags, base, kind);
 	}
@@ -157,7 +158,7 @@ swap_is_unfinished(struct st_log *l, const struct listing *x, int64_t base, bool
 		n--;
 	if (base < x->cleaned || n == 0)
 		return RK_OK;
-	enum rk_err err = x->base[n - 1] == base ? RK_OK : file_end(l, x->base[n - 1], ".log", &end);
+	enum rk_err err = x->base[n - 1] == base ? RK_OK : file_end(l, x->base[n - 1], ST_FILE_SEGMENT, &end);
 	*unfinished = end > base;
 	return err == RK_CORRUPT_MESSAGE ? RK_OK : err; /* the damage is found again when that segment is read */
 }
@@ -211,7 +212,7 @@ static enum rk_err
 put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 {
 	int64_t end;
-	enum rk_err err = file_end(l, base, ".log.swap", &end);
+	enum rk_err err = file_end(l, base, ST_FILE_SEGMENT ST_FILE_SWAP, &end);
 
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
 		if (x->base[i] > base && x->base[i] < end)
@@ -221,10 +222,10 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 		err = st_manifest_settle(l->dir);
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
 		if (x->base[i] == base || (x->base[i] > base && x->base[i] < end))
-			err = rename_all(l, x->base[i], "", ".deleted", false);
+			err = rename_all(l, x->base[i], "", ST_FILE_DELETED, false);
 	if (err == RK_OK) /* of a source whose .log was renamed just before the crash: they would look like a lost segment */
 		err = remove_indexes_between(l, base, st_entry_is_incomplete(l->entry) ? end : next_base(x, rk_max(end, base + 1)));
-	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
+	return err == RK_OK ? rename_all(l, base, ST_FILE_SWAP, "", false) : err;
 }
 
 /* The offset of the last marker that a transaction index lists, or -1. */
@@ -256,7 +257,8 @@ settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
 	char from[PATH_MAX], to[PATH_MAX];
 	struct rk_file *f;
 
-	if (!st_segment_path(l, base, ".txnindex.swap", from) || !st_segment_path(l, base, ".txnindex", to))
+	if (!st_segment_path(l, base, ST_FILE_TXN_INDEX ST_FILE_SWAP, from)
+	    || !st_segment_path(l, base, ST_FILE_TXN_INDEX, to))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &f);
 	if (err == RK_OK)
@@ -266,7 +268,7 @@ settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
 	if (err == RK_NOT_FOUND && base < x->cleaned && segment != NULL && (err = last_abort(l, from, &last)) == RK_OK
 	    && (segment + 1 == x->base + x->count || last < segment[1]))
 		err = rk_path_rename(st_log_env(l), from, to);
-	return err == RK_OK || err == RK_NOT_FOUND ? rename_all(l, base, ".swap", "", true) : err;
+	return err == RK_OK || err == RK_NOT_FOUND ? rename_all(l, base, ST_FILE_SWAP, "", true) : err;
 }
 
 static enum rk_err
@@ -280,7 +282,7 @@ put_swaps_in_place(struct st_log *l, struct listing *x)
 
 	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
 		if ((err = swap_is_unfinished(l, x, x->swap[i], &unfinished)) == RK_OK && unfinished) {
-			err = rename_all(l, x->swap[i], ".swap", "", true);
+			err = rename_all(l, x->swap[i], ST_FILE_SWAP, "", true);
 			x->swap[i] = -1;
 		}
 	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
@@ -394,7 +396,7 @@ set_aside_restored(struct st_log *l, struct listing *x)
 		int64_t end, next = st_entry_first_base(l->entry, x->base[i + 1]); /* a missing listed file is no such hole */
 		if (st_gaps_allowed(l, next) || st_entry_is_incomplete(l->entry))
 			continue;
-		enum rk_err found = file_end(l, x->base[i], ".log", &end);
+		enum rk_err found = file_end(l, x->base[i], ST_FILE_SEGMENT, &end);
 		if (found == RK_KAFKA_STORAGE_ERROR || found == RK_NO_DESCRIPTOR)
 			return found;
 		if ((found == RK_OK || found == RK_TRUNCATED) && end < next)

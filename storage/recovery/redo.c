@@ -281,7 +281,7 @@ st_tags_listed(struct st_tags *t, int64_t segment, const char *rest)
 	enum { HEX = 16 };
 
 	rk_assert(segment >= 0 && t->count <= t->cap);
-	if (rest[0] == '.' && strspn(rest + 1, "0123456789abcdef") == HEX && strcmp(rest + 1 + HEX, ST_TAG_SUFFIX) == 0)
+	if (rest[0] == '.' && strspn(rest + 1, "0123456789abcdef") == HEX && strcmp(rest + 1 + HEX, ST_FILE_JOURNAL_TAG) == 0)
 		*(struct st_tag *)rk_mem_room((void **)&t->at, t->count++, &t->cap, sizeof *t->at) =
 		    (struct st_tag){segment, strtoull(rest + 1, NULL, 16)};
 }

@@ -2,8 +2,9 @@
 #ifndef ST_REDO_H
 #define ST_REDO_H
 #include "storage/commit/journal.h"
+#include "storage/file.tbl"
 
-#define ST_SAVED_SUFFIX ".journal.cut"
+#define ST_SAVED_SUFFIX ".journal" ST_FILE_SET_ASIDE
 
 struct st_segment;
 

@@ -2,8 +2,9 @@
 #include "storage/remote/known_claims.h"
 #include "base/mem.h"
 #include "storage/dir/replace.h"
+#include "storage/file.tbl"
 
-#define PATH "%s/rookery-remote-claims"
+#define PATH "%s/" ST_FILE_REMOTE_CLAIMS
 enum { ARENA_MAX = 1 << 20 };
 
 struct saving {
@@ -55,7 +56,7 @@ st_known_claims_load(struct st_known_claims *k, struct rk_env *env, const char *
 	struct rk_str bytes;
 	struct rk_arena a;
 
-	if (env->world->path_origin != NULL && snprintf(path, sizeof path, "%s/meta.properties", dir) < PATH_MAX) {
+	if (env->world->path_origin != NULL && snprintf(path, sizeof path, "%s/" ST_FILE_META_PROPERTIES, dir) < PATH_MAX) {
 		origin = env->world->path_origin(env, path);
 		lineage = lineage_of(env, path, found.topic_id, origin.id); /* Kafka leaves no claims */
 	}

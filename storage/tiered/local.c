@@ -130,7 +130,7 @@ st_log_export(struct st_log *l, int64_t offset, struct rk_arena *a, struct st_ex
 	st_epochs_cut_end(&epochs, s[1].base);
 	*to = (struct st_export){ .epochs = st_epochs_write(&epochs, a),
 	    .index_interval_bytes = l->rules->index_interval_bytes };
-	if (l->compact != NULL || !st_segment_path(l, s->base, ".log", path))
+	if (l->compact != NULL || !st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_log_snapshot_at(l, s[1].base, a, &to->producers);
 	if (err == RK_OK)

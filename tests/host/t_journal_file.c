@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include "src/host/disk/journal_file.h"
+#include "storage/file.tbl"
 #include "tests/host/disk_help.h"
 
 enum { BLOCKS = 200, SIZE = BLOCKS * RK_BLOCK };
@@ -16,7 +17,7 @@ open_journal(void)
 {
 	struct rk_file *f;
 
-	ck_assert_int_eq(rk_file_open(e, in(HOST_JOURNAL_FILE), RK_OPEN_BLOCKS, &f), RK_OK);
+	ck_assert_int_eq(rk_file_open(e, in(ST_FILE_JOURNAL), RK_OPEN_BLOCKS, &f), RK_OK);
 	return f;
 }
 
@@ -43,7 +44,7 @@ static void
 expect(uint32_t block, char fill)
 {
 	char got[RK_BLOCK], want[RK_BLOCK];
-	int fd = open(in(HOST_JOURNAL_FILE), O_RDONLY);
+	int fd = open(in(ST_FILE_JOURNAL), O_RDONLY);
 
 	memset(want, fill, sizeof want);
 	ck_assert_int_eq(pread(fd, got, sizeof got, block * RK_BLOCK), sizeof got);
@@ -107,7 +108,7 @@ END_TEST
 
 START_TEST(the_directory_lock_waits_for_the_previous_writer)
 {
-	int fd = open(in(HOST_JOURNAL_FILE), O_RDWR | O_CREAT, 0644);
+	int fd = open(in(ST_FILE_JOURNAL), O_RDWR | O_CREAT, 0644);
 
 	ck_assert_int_eq(flock(fd, LOCK_SH), 0);
 	pid_t pid = fork();

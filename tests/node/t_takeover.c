@@ -4,6 +4,7 @@
 #include "base/say.h"
 #include "src/meta/image.h"
 #include "src/node/quorum/takeover.h"
+#include "storage/file.tbl"
 #include "tests/claim.h"
 #include "tests/old_message.h"
 #include "tests/sim/world/mlog_sim.h"
@@ -160,7 +161,7 @@ START_TEST(a_takeover_may_be_broken_off_anywhere)
 			done = starts(true);
 			*sim_disk_faults(world.disk) = (struct sim_faults){ .torn = 500000 };
 			sim_disk_crash(world.disk);
-			ck_assert_msg(there(FOLDER "/" ST_KAFKAS_BAR) || (!done && sim_mdisk_commits(ours) == 0
+			ck_assert_msg(there(FOLDER "/" ST_FILE_KAFKA_BAR) || (!done && sim_mdisk_commits(ours) == 0
 			    && node_takeover_look(env, FOLDER, &found) && found.log.end == end), "seed %" PRIu64, seed);
 		}
 		ours_has(at);
@@ -229,7 +230,7 @@ START_TEST(a_broker_lets_kafka_in_and_takes_its_newer_checkpoint)
 {
 	end = 20;
 	written(10);
-	ck_assert(starts(false) && !there(FOLDER "/" ST_KAFKAS_BAR));
+	ck_assert(starts(false) && !there(FOLDER "/" ST_FILE_KAFKA_BAR));
 	ours_has(10);
 	end = BATCHES;
 	written(30);

@@ -15,7 +15,7 @@ say(void *arg, enum rk_level level, const char *line)
 	(void)arg;
 	if (getenv("TALK") != NULL)
 		fprintf(stderr, "%d %s\n", (int)level, line);
-	if (strstr(line, ST_JOURNAL_FILE) != NULL)
+	if (strstr(line, ST_FILE_JOURNAL) != NULL)
 		snprintf(shelf.said + n, sizeof shelf.said - n, "%s\n", line);
 }
 

@@ -6,7 +6,7 @@
 #include "tests/sim/world/world.h"
 
 enum { SHELF_LOGS = 4, SHELF_BATCHES = 2048 };
-#define SHELF_JOURNAL "/d/" ST_JOURNAL_FILE
+#define SHELF_JOURNAL "/d/" ST_FILE_JOURNAL
 
 struct shelved {
 	struct st_log *log;

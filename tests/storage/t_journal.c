@@ -70,7 +70,7 @@ START_TEST(short_appends_outlive_the_power_without_a_sync_of_their_segment)
 	ck_assert_int_eq(shelf_start(), 0);
 	ck_assert_str_eq(shelf.said, "");
 	ck_assert(!st_pledge_broken(shelf.dir));
-	ck_assert_int_eq(files(ST_TAG_SUFFIX), _i == 0 ? SHELF_LOGS : 0);
+	ck_assert_int_eq(files(ST_FILE_JOURNAL_TAG), _i == 0 ? SHELF_LOGS : 0);
 }
 END_TEST
 
@@ -162,9 +162,9 @@ END_TEST
 
 START_TEST(after_a_clean_stop_nothing_needs_it)
 {
-	ck_assert_int_eq(files(ST_TAG_SUFFIX), SHELF_LOGS);
+	ck_assert_int_eq(files(ST_FILE_JOURNAL_TAG), SHELF_LOGS);
 	shelf_stop();
-	ck_assert_int_eq(files(ST_TAG_SUFFIX), 0);
+	ck_assert_int_eq(files(ST_FILE_JOURNAL_TAG), 0);
 	(void)!rk_path_remove(&shelf.w.env, SHELF_JOURNAL); /* the power failure may have undone its removal */
 	ck_assert_int_eq(shelf_start(), 0);
 	ck_assert_str_eq(shelf.said, "");

@@ -14,7 +14,7 @@ enum { SCALE = 64, LIMIT = ST_CYCLE_BYTES / SCALE, JOURNAL = (128 << 20) / SCALE
 /* If the checkpoint falls behind, only the journal limits the records. Each is read up to five times. */
 enum { OVERLOAD_BOUND = 5 * JOURNAL };
 enum { LOGS_MAX = 100, VALUE_MAX = 16 << 10, PRODUCER = 7 };
-#define RESUME_PATH "/d/" ST_RESUME_FILE
+#define RESUME_PATH "/d/" ST_FILE_RESUME_POINTS
 
 static const struct st_meta meta = {.version = 1, .node_id = 1, .cluster_id = "x", .directory_id = {{9}}};
 static struct rig {

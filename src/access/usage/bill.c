@@ -3,6 +3,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "src/access/usage/bill.h"
+#include "storage/file.tbl"
 
 enum { DAY_MS = 86400000, CHARACTER_MAX = 4 };
 /* More than a month of 200 Gbit/s: a number beyond that was never written here. */
@@ -148,7 +149,7 @@ access_month_parse(struct rk_str s, int32_t *month)
 const char *
 access_bill_file(enum access_bill_of of)
 {
-	return of == ACCESS_BILL_TENANTS ? ".rookery-tenant-usage-" : ".rookery-usage-";
+	return of == ACCESS_BILL_TENANTS ? ".rookery-tenant" ST_FILE_USAGE : ".rookery" ST_FILE_USAGE;
 }
 
 struct access_bill *

@@ -11,6 +11,7 @@
 #include "src/cmd/json_out.h"
 #include "src/cmd/perf.h"
 #include "src/config/network/addresses.h"
+#include "storage/file.tbl"
 
 enum { ACT_DESCRIBE, ACT_ADD, ACT_REMOVE };
 static const struct cmd_act acts[] = {
@@ -371,7 +372,7 @@ own_directory(struct cmd_client *c, struct rk_uuid *id)
 		dir = dirs[0];
 	if (dir == NULL)
 		return cmd_say("Neither metadata.log.dir nor log.dirs were found. " VALID);
-	if (!cmd_props_read(&meta, rk_arena_print(&c->arena, "%s/meta.properties", dir).at))
+	if (!cmd_props_read(&meta, rk_arena_print(&c->arena, "%s/" ST_FILE_META_PROPERTIES, dir).at))
 		rc = cmd_say("Unable to read meta.properties from %s", dir);
 	else if (!rk_uuid_parse(rk_str_of(cmd_props_get(&meta, "directory.id")), id))
 		rc = cmd_say("No directory id found in %s", dir);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include "protocol/gen/storage_records.h"
 #include "src/cmd/dump/dump.h"
+#include "storage/file.tbl"
 
 enum { OFFSET_ENTRY = 8, TIME_ENTRY = 12, TXN_ENTRY = 34 };
 
@@ -49,7 +50,7 @@ log_beside(const char *path, struct cmd_file *f)
 	char name[PATH_MAX];
 	const char *dot = strrchr(path, '.');
 
-	snprintf(name, sizeof name, "%.*s.log", (int)(dot - path), path);
+	snprintf(name, sizeof name, "%.*s" ST_FILE_SEGMENT, (int)(dot - path), path);
 	return cmd_file_map(f, name);
 }
 

@@ -1,5 +1,6 @@
 /* dump_log.c - rookery dump-log: prints segments and the files beside them. */
 #include "src/cmd/dump/dump.h"
+#include "storage/file.tbl"
 
 static const struct cmd_opt opts[] = {
     {"cluster-metadata-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -225,7 +226,7 @@ dump_log(struct job *j, const char *path, const char *name, bool checkpoint)
 	int64_t base = base_of(name), epoch;
 
 	j->last = -1;
-	if (checkpoint && strcmp(name, "bootstrap.checkpoint") == 0) {
+	if (checkpoint && strcmp(name, "bootstrap" ST_FILE_METADATA_SNAPSHOT) == 0) {
 		puts("KRaft bootstrap snapshot");
 	} else if (base < 0) {
 		fflush(stdout);

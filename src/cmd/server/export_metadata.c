@@ -8,6 +8,7 @@
 #include "src/cmd/server/format.h"
 #include "src/cmd/server/storage_mirrors.h"
 #include "src/cmd/posix.h"
+#include "storage/file.tbl"
 #include "storage/metadata/mlog_kafka.h"
 #include <sys/stat.h>
 
@@ -97,7 +98,7 @@ copy_checkpoint(void *arg, const char *name, bool is_dir)
 	long long end;
 	int epoch, len = 0;
 
-	if (is_dir || c->err != RK_OK || sscanf(name, "%20lld-%10d.checkpoint%n", &end, &epoch, &len) != 2 ||
+	if (is_dir || c->err != RK_OK || sscanf(name, "%20lld-%10d" ST_FILE_METADATA_SNAPSHOT "%n", &end, &epoch, &len) != 2 ||
 	    len == 0 || name[len] != '\0')
 		return;
 	rk_arena_reset(&x->arena);
@@ -122,7 +123,7 @@ write_snapshot(struct export *x)
 
 	meta_view_begin(x->image, &v);
 	int64_t end = meta_applied(&v, &epoch);
-	if (end > 0 && JOIN(path, "%s/%020" PRId64 "-%010" PRId32 ".checkpoint", x->to, end, epoch) &&
+	if (end > 0 && JOIN(path, "%s/" ST_SNAPSHOT_NAME, x->to, end, epoch) &&
 	    access(path, F_OK) != 0) {
 		err = meta_snapshot_write(x->env, &v, path, x->last_ms, x->kraft_version, x->voters);
 		x->checkpoints++;
@@ -197,8 +198,8 @@ run(struct cmd_args *a)
 		rc = 1;
 	if (rc == 0) {
 		x->to = cmd_text(a, "output");
-		if (!JOIN(x->from, "%s/__cluster_metadata-0", f->conf->metadata_dir) || !JOIN(path, "%s/log.mdb", x->from) ||
-		    access(path, R_OK) != 0)
+		if (!JOIN(x->from, "%s/__cluster_metadata-0", f->conf->metadata_dir) ||
+		    !JOIN(path, "%s/" ST_FILE_METADATA_LOG, x->from) || access(path, R_OK) != 0)
 			rc = cmd_fail(a, "%s contains no readable metadata log in rookery's format.", x->from);
 		else if (st_mlog_open(x->env, x->from, LANE, &x->log) != RK_OK)
 			rc = 1;

@@ -3,6 +3,7 @@
 #include "src/cmd/posix.h"
 #include "src/config/network/addresses.h"
 #include "storage/dir/dir.h"
+#include "storage/file.tbl"
 #include <sys/stat.h>
 
 #define SAID(...) (fprintf(stderr, __VA_ARGS__), 1)
@@ -328,7 +329,7 @@ write_first(struct cmd_format *f, const char *dir, const struct meta_seed *seed)
 
 	snprintf(path, sizeof path, "%s/__cluster_metadata-0", dir);
 	enum rk_err err = make_path(path);
-	snprintf(path, sizeof path, "%s/__cluster_metadata-0/%020d-%010d.checkpoint", dir, 0, 0);
+	snprintf(path, sizeof path, "%s/__cluster_metadata-0/%020d-%010d" ST_FILE_METADATA_SNAPSHOT, dir, 0, 0);
 	if (err == RK_OK)
 		err = meta_write_first(cmd_env(), path, f->dynamic ? &f->voters : NULL, seed, rk_wall(cmd_env()));
 	if (err == RK_OK && chmod(path, 0400) != 0)

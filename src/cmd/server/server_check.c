@@ -11,6 +11,7 @@
 #include "src/config/network/addresses.h"
 #include "src/host/host.h"
 #include "src/node/broker/broker.h"
+#include "storage/file.tbl"
 #include "storage/text.h"
 
 enum { FILES_WANTED = 65536 };
@@ -76,7 +77,7 @@ check_partitions(const struct conf *c, const char *dir)
 	FILE *f = NULL;
 	int rc = 0;
 
-	if (snprintf(path, sizeof path, "%s/recovery-point-offset-checkpoint", dir) >= (int)sizeof path
+	if (snprintf(path, sizeof path, "%s/recovery-point" ST_FILE_CHECKPOINT, dir) >= (int)sizeof path
 	    || (f = fopen(path, "re")) == NULL)
 		return 0;
 	while (fgets(line, sizeof line, f) != NULL) {

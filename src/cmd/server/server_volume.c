@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include "src/cmd/server/server_vars.h"
 #include "src/cmd/server/server_volume.h"
+#include "storage/file.tbl"
 
 /* The image lacks the first two, so they exist only if they are mounted. */
 static const char *const places[] = {"/tmp/kraft-combined-logs", "/tmp/kafka-logs", CMD_DATA_DIR, CMD_BITNAMI_DATA};
@@ -28,7 +29,7 @@ is_formatted(const char *dir)
 {
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof path, "%s/meta.properties", dir);
+	snprintf(path, sizeof path, "%s/" ST_FILE_META_PROPERTIES, dir);
 	return access(path, F_OK) == 0;
 }
 

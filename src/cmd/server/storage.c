@@ -8,6 +8,7 @@
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/json_out.h"
+#include "storage/file.tbl"
 #include <sys/stat.h>
 
 enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK, ACT_ACCEPT_METADATA,
@@ -129,7 +130,7 @@ cmd_format_read(const char *dir, struct cmd_props *p)
 	char path[PATH_MAX];
 
 	*p = (struct cmd_props){0};
-	return (size_t)snprintf(path, sizeof path, "%s/meta.properties", dir) < sizeof path
+	return (size_t)snprintf(path, sizeof path, "%s/" ST_FILE_META_PROPERTIES, dir) < sizeof path
 	       && cmd_props_read(p, path);
 }
 

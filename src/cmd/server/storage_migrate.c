@@ -6,6 +6,7 @@
 #include "src/cmd/posix.h"
 #include "src/meta/own_configs.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/file.tbl"
 
 enum { READ_BYTES = 1 << 20 };
 
@@ -33,7 +34,7 @@ catch_up(struct meta_image *image, struct st_mlog *log, const char *folder)
 
 	rk_arena_init(&a, SIZE_MAX);
 	if (applied(image) < info->start) {
-		struct rk_str path = rk_arena_print(&a, "%s/%020" PRId64 "-%010" PRId32 ".checkpoint", folder, info->snap.end,
+		struct rk_str path = rk_arena_print(&a, "%s/" ST_SNAPSHOT_NAME, folder, info->snap.end,
 		    info->snap.epoch);
 		err = rk_env_slurp(cmd_env(), path.at, &a, &bytes);
 		if (err == RK_OK)

@@ -13,6 +13,7 @@
 #include "src/node/quorum/quorum.h"
 #include "storage/dir/dir.h"
 #include "storage/commit/ring.h"
+#include "storage/file.tbl"
 #include "storage/manifest/check.h"
 #include <fcntl.h>
 #include <ftw.h>
@@ -39,7 +40,7 @@ static bool
 in_use(struct cmd_format *f, const char *dir, bool keep)
 {
 	struct flock l = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
-	int fd = open(in(f, dir, ".lock"), keep ? O_RDWR : O_RDONLY);
+	int fd = open(in(f, dir, ST_FILE_LOCK), keep ? O_RDWR : O_RDONLY);
 
 	if (fd < 0) /* Kafka removes it when it stops */
 		return false;
@@ -83,7 +84,7 @@ first_start_fits(struct cmd_format *f, struct node_disks *d)
 {
 	const char *folder = in(f, d->metadata, METADATA);
 
-	return has(f, folder, "log.mdb") || st_kafkas_there(cmd_env(), folder) || node_disks_readable(cmd_env(), d);
+	return has(f, folder, ST_FILE_METADATA_LOG) || st_kafkas_there(cmd_env(), folder) || node_disks_readable(cmd_env(), d);
 }
 
 /* Why rookery's metadata log cannot be used, or NULL. end, epoch and the voters in s are set if it can be opened. */
@@ -123,7 +124,7 @@ test_refusal(struct cmd_format *f, const struct conf *conf, struct node_disks *d
 
 	if (!node_disks_kafkas(cmd_env(), d, &found))
 		return d->why;
-	if (used != NULL || !has(f, folder, "log.mdb"))
+	if (used != NULL || !has(f, folder, ST_FILE_METADATA_LOG))
 		return used;
 	node_takeover_old_formats(cmd_env(), d->dirs, log_old_format, NULL);
 	return node_log_would_copy(cmd_env(), conf, folder) ? NULL : read_ours(f, folder, &end, &epoch, &s);
@@ -231,7 +232,7 @@ inspect_metadata(struct cmd_format *f, struct node_disks *d)
 	node_takeover_old_formats(cmd_env(), d->dirs, print_old_format, NULL);
 	if (!first_start_fits(f, d) || !node_disks_kafkas(cmd_env(), d, &found))
 		return refuse(d->why);
-	if (has(f, folder, "log.mdb"))
+	if (has(f, folder, ST_FILE_METADATA_LOG))
 		return in_use(f, d->metadata, false) || inspect_ours(f, folder);
 	if (!found.there) {
 		printf("There is no metadata log yet.\n");
@@ -280,7 +281,7 @@ inspect_disks(struct cmd_format *f, struct node_disks *d)
 		const char *dir = d->dirs.at[i];
 		bool runs = in_use(f, dir, false);
 		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
-		    : has(f, dir, ".kafka_cleanshutdown") ? "; clean shutdown"
+		    : has(f, dir, ST_FILE_CLEAN_SHUTDOWN) ? "; clean shutdown"
 		    : "; unclean shutdown, so log recovery runs at startup");
 		if (!runs && !st_kafkas_there(cmd_env(), in(f, d->metadata, METADATA)))
 			inspect_segments(dir);
@@ -390,7 +391,7 @@ write_back(struct cmd_format *f, const char *folder)
 	}
 	st_mlog_close(log);
 	if (err == RK_OK && gone(in(f, folder, "image")) && rk_dir_sync(env, folder) == RK_OK
-	    && gone(in(f, folder, "log.mdb-lock")) && gone(in(f, folder, "log.mdb")))
+	    && gone(in(f, folder, ST_FILE_METADATA_LOG ST_FILE_LMDB_LOCK)) && gone(in(f, folder, ST_FILE_METADATA_LOG)))
 		return rk_dir_sync(env, folder);
 	return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
 }
@@ -441,7 +442,7 @@ cmd_storage_give_back(struct cmd_format *f)
 	if (!cmd_format_config(f, cmd_text(f->args, "config")))
 		return 1;
 	const char *folder = in(f, f->conf->metadata_dir, METADATA);
-	bool ours = has(f, folder, "log.mdb");
+	bool ours = has(f, folder, ST_FILE_METADATA_LOG);
 	struct node_disks d = node_disks_of(f->conf);
 	const char *owner = owner_if_root(f, folder);
 	if (!node_disks_fit(cmd_env(), &d))
@@ -452,7 +453,7 @@ cmd_storage_give_back(struct cmd_format *f)
 	for (uint32_t i = 0, dirs = cmd_format_dirs(f, &dir); i < dirs; i++) {
 		if (in_use(f, dir[i], true))
 			return cmd_fail(f->args, "A node is running on %s: stop it first.", dir[i]);
-		if (ours && has(f, dir[i], ST_JOURNAL_FILE) && !has(f, dir[i], ".kafka_cleanshutdown"))
+		if (ours && has(f, dir[i], ST_FILE_JOURNAL) && !has(f, dir[i], ST_FILE_CLEAN_SHUTDOWN))
 			return cmd_fail(f->args, "%s was not shut down cleanly, and Apache Kafka cannot read its "
 			    "journal: start rookery-server once, and stop it.", dir[i]);
 	}

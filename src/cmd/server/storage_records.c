@@ -2,6 +2,7 @@
 #include "src/cmd/server/storage_records.h"
 #include "protocol/batch.h"
 #include "src/cmd/posix.h"
+#include "storage/file.tbl"
 
 enum { READ_BYTES = 1 << 20 };
 
@@ -36,7 +37,7 @@ cmd_storage_each_record(struct st_mlog *log, const char *folder, meta_heard *vis
 
 	rk_arena_init(&a, SIZE_MAX);
 	if (info->start > 0) {
-		struct rk_str path = rk_arena_print(&a, "%s/%020" PRId64 "-%010" PRId32 ".checkpoint", folder, info->snap.end,
+		struct rk_str path = rk_arena_print(&a, "%s/" ST_SNAPSHOT_NAME, folder, info->snap.end,
 		    info->snap.epoch);
 		if ((err = rk_env_slurp(cmd_env(), path.at, &a, &bytes)) == RK_OK)
 			err = read_batches(visit, arg, bytes, &next);

@@ -8,6 +8,7 @@
  * The file is a hint. It is not synced, and lines that cannot be parsed are ignored. */
 #include "base/mem.h"
 #include "src/core/upkeep/scrub_in.h"
+#include "storage/file.tbl"
 #include "storage/text.h"
 
 enum { TEXT_MAX = 64 << 10, LINE_BYTES = 80 };
@@ -17,7 +18,7 @@ state_path(const struct core *c, char to[PATH_MAX])
 {
 	for (uint32_t d = 0; d < c->dirs; d++)
 		if (!st_dir_failed(c->dir[d])
-		    && snprintf(to, PATH_MAX, "%s/.rookery-scrub", st_dir_path(c->dir[d])) < PATH_MAX)
+		    && snprintf(to, PATH_MAX, "%s/" ST_FILE_SCRUB, st_dir_path(c->dir[d])) < PATH_MAX)
 			return c->dir[d];
 	return NULL;
 }

@@ -4,6 +4,7 @@
 #include <sys/vfs.h>
 #include "src/config/config.h"
 #include "src/host/disk/inodes.h"
+#include "storage/file.tbl"
 
 enum kind { SEGMENT, INDEX, OTHER };
 
@@ -21,9 +22,9 @@ kind_of(const char *path)
 
 	if (suffix == NULL)
 		return OTHER;
-	if (strcmp(suffix, ".log") == 0)
+	if (strcmp(suffix, ST_FILE_SEGMENT) == 0)
 		return SEGMENT;
-	return strcmp(suffix, ".index") == 0 || strcmp(suffix, ".timeindex") == 0 ? INDEX : OTHER;
+	return strcmp(suffix, ST_FILE_OFFSET_INDEX) == 0 || strcmp(suffix, ST_FILE_TIME_INDEX) == 0 ? INDEX : OTHER;
 }
 
 static void

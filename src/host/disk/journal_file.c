@@ -3,6 +3,7 @@
 #include <sys/file.h>
 #include <sys/vfs.h>
 #include "src/host/disk/journal_file.h"
+#include "storage/file.tbl"
 
 bool
 host_overwrites_in_place(int fd)
@@ -21,7 +22,7 @@ host_journal_await_previous(const char *lock_path)
 	char path[PATH_MAX];
 
 	if (name == NULL
-	    || snprintf(path, sizeof path, "%.*s/" HOST_JOURNAL_FILE, (int)(name - lock_path), lock_path) >= PATH_MAX)
+	    || snprintf(path, sizeof path, "%.*s/" ST_FILE_JOURNAL, (int)(name - lock_path), lock_path) >= PATH_MAX)
 		return;
 	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0)

@@ -3,8 +3,6 @@
 #define HOST_JOURNAL_FILE_H
 #include "src/host/world.h"
 
-#define HOST_JOURNAL_FILE "rookery-journal" /* ST_JOURNAL_FILE of storage/commit/ring.h */
-
 bool host_overwrites_in_place(int fd); /* its file system allocates nothing for an overwrite */
 /* Earlier releases write through io_uring, under a lock on the file. Such a write can outlive a killed process. This
  * waits for any to the journal in the folder of lock_path. */

@@ -16,6 +16,7 @@
 #include "protocol/gen/control_records.h"
 #include "src/meta/image.h"
 #include "src/meta/snapshot/periods.h"
+#include "storage/file.tbl"
 #include "storage/metadata/frozen.h"
 
 enum { HEADER = 3, FOOTER = 4, KRAFT_VERSION = 5, VOTERS = 6, ARENA_MAX = 64 << 20 };
@@ -377,7 +378,7 @@ static enum rk_err
 open_part(struct rk_env *env, const char *path, char part[PATH_MAX], struct rk_file **f)
 {
 	*f = NULL;
-	if (snprintf(part, PATH_MAX, "%s.part", path) >= PATH_MAX)
+	if (snprintf(part, PATH_MAX, "%s" ST_FILE_PART, path) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(env, part, RK_OPEN_CREATE, f);
 	return err == RK_OK ? rk_file_truncate(*f, 0) : err;

@@ -6,6 +6,7 @@
 #include "src/node/quorum/quorum.h"
 #include "base/mem.h"
 #include "base/say.h"
+#include "storage/file.tbl"
 
 #define UNFIT(d, ...) (snprintf((d)->why, sizeof (d)->why, __VA_ARGS__), false)
 
@@ -139,7 +140,7 @@ node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *f
 static const char *
 lock_path(const char *dir, char path[PATH_MAX])
 {
-	snprintf(path, PATH_MAX, "%.*s/.lock", PATH_MAX - 8, dir);
+	snprintf(path, PATH_MAX, "%.*s/" ST_FILE_LOCK, PATH_MAX - 8, dir);
 	return path;
 }
 

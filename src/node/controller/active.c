@@ -12,6 +12,7 @@
 #include "src/node/inside.h"
 #include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/file.tbl"
 
 enum { SECOND_MS = 1000 };
 
@@ -60,10 +61,10 @@ plan_from(struct node *n, struct meta_plan *p, const char *name)
 static void
 plan_bootstrap(struct node *n, struct meta_plan *p)
 {
-	enum rk_err err = plan_from(n, p, "bootstrap.checkpoint");
+	enum rk_err err = plan_from(n, p, "bootstrap" ST_FILE_METADATA_SNAPSHOT);
 
 	if (err == RK_NOT_FOUND)
-		err = plan_from(n, p, "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint");
+		err = plan_from(n, p, "__cluster_metadata-0/00000000000000000000-0000000000" ST_FILE_METADATA_SNAPSHOT);
 	if (err != RK_NOT_FOUND)
 		return;
 	rk_say(RK_WARN, "%s has no bootstrap metadata, so the cluster starts with metadata.version %s and no other "

@@ -13,6 +13,7 @@
 #include "src/node/inside.h"
 #include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/file.tbl"
 #include "storage/metadata/mdb.h"
 
 enum {
@@ -96,7 +97,7 @@ node_control_scarce(struct node *n, bool removal, uint64_t batch_bytes)
 	if (rk_space_of(n->env, n->conf->metadata_dir, &s) != RK_OK || s.free_bytes >= (removal ? SHRINK_BYTES : GROW_BYTES))
 		return false;
 	return !removal || !node_metadata_folder(n, folder)
-	    || st_mdb_spare_below(folder, "log.mdb", COMMIT_BYTES + 2 * (int64_t)batch_bytes);
+	    || st_mdb_spare_below(folder, ST_FILE_METADATA_LOG, COMMIT_BYTES + 2 * (int64_t)batch_bytes);
 }
 
 static void

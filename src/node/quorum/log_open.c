@@ -10,10 +10,11 @@
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/quorum/snapshot_file.h"
+#include "storage/file.tbl"
 #include "storage/metadata/mdb.h"
 
 enum { LANE = 1, SCAN_BYTES = 1 << 20 };
-#define FIRST_SNAPSHOT "00000000000000000000-0000000000.checkpoint"
+#define FIRST_SNAPSHOT "00000000000000000000-0000000000" ST_FILE_METADATA_SNAPSHOT
 #define JOIN(buf, ...) ((size_t)snprintf(buf, sizeof buf, __VA_ARGS__) < sizeof buf)
 
 /* --- verification */
@@ -45,7 +46,7 @@ verify_newest_snapshot(struct st_mlog *log, const char *folder)
 
 	if (id.end == 0)
 		return RK_OK;
-	enum rk_err err = JOIN(path, "%s/%020" PRId64 "-%010" PRId32 ".checkpoint", folder, id.end, id.epoch)
+	enum rk_err err = JOIN(path, "%s/" ST_SNAPSHOT_NAME, folder, id.end, id.epoch)
 	    ? node_snapshot_verify(log->env, path, NULL, NULL) : RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_NOT_FOUND && st_mlog_info(log)->start == 0) /* the log has all that the snapshot had */
 		return RK_OK;
@@ -68,15 +69,15 @@ static void
 note_name(void *arg, const char *name, bool is_dir)
 {
 	struct contents *c = arg;
-	bool snapshot = strlen(name) == strlen(FIRST_SNAPSHOT) && strcmp(name + 31, ".checkpoint") == 0;
+	bool snapshot = strlen(name) == strlen(FIRST_SNAPSHOT) && strcmp(name + 31, ST_FILE_METADATA_SNAPSHOT) == 0;
 	int64_t number;
 
-	c->barred |= strcmp(name, ST_KAFKAS_BAR) == 0;
+	c->barred |= strcmp(name, ST_FILE_KAFKA_BAR) == 0;
 	c->formatted |= strcmp(name, FIRST_SNAPSHOT) == 0;
 	c->used |= is_dir && node_takeover_partition(name);
 	if (is_dir ? strcmp(name, "image") == 0 : snapshot && strcmp(name, FIRST_SNAPSHOT) != 0)
 		rk_str_copy(c->derived, sizeof c->derived, rk_str_of(name));
-	if (strncmp(name, "lost-", 5) == 0 && rk_str_int(rk_str_of(name + 5), &number) && number < INT64_MAX)
+	if (strncmp(name, ST_FILE_LOST_METADATA, 5) == 0 && rk_str_int(rk_str_of(name + 5), &number) && number < INT64_MAX)
 		c->last_lost = rk_max(c->last_lost, number);
 }
 
@@ -111,12 +112,12 @@ start_over(struct rk_env *env, const char *folder, bool controller, struct st_ml
 	if (*log != NULL)
 		st_mlog_close(*log);
 	*log = NULL;
-	if (!JOIN(aside, "%s/lost-%" PRId64, folder, c.last_lost + 1))
+	if (!JOIN(aside, "%s/" ST_FILE_LOST_METADATA "%" PRId64, folder, c.last_lost + 1))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK && controller)
 		err = st_kafkas_bar(env, folder, true);
 	if (err == RK_OK && (err = rk_dir_make(env, aside)) == RK_OK && (err = rk_dir_sync(env, folder)) == RK_OK)
-		err = move(env, folder, "log.mdb", aside);
+		err = move(env, folder, ST_FILE_METADATA_LOG, aside);
 	while (err == RK_OK && (err = list(env, folder, &c)) == RK_OK && c.derived[0] != '\0')
 		err = move(env, folder, c.derived, aside);
 	if (err != RK_OK)
@@ -132,8 +133,8 @@ prepare_file(struct rk_env *env, const char *folder)
 {
 	char path[PATH_MAX];
 
-	st_mdb_convert(folder, "log.mdb");
-	enum rk_err err = JOIN(path, "%s/log.mdb", folder) ? rk_path_repair(env, path) : RK_KAFKA_STORAGE_ERROR;
+	st_mdb_convert(folder, ST_FILE_METADATA_LOG);
+	enum rk_err err = JOIN(path, "%s/" ST_FILE_METADATA_LOG, folder) ? rk_path_repair(env, path) : RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK)
 		return true;
 	rk_say(RK_FATAL, "The metadata log %s could not be checked against the disk (%s). Keep the file; free space "

@@ -12,6 +12,7 @@
 #include "protocol/gen/control_records.h"
 #include "src/node/quorum/snapshot.h"
 #include "src/tier/status.h"
+#include "storage/file.tbl"
 
 enum { RECORD_BYTES = 200, HEAD_BYTES = 4096, SNAPSHOT_HEADER = 3 };
 enum { HELD_MAX = 3, RETAIN_AGAIN_MS = 250, ROOM_BYTES = 64 << 20 };
@@ -89,7 +90,7 @@ named(void *arg, const char *name, bool is_dir)
 	char end[21], epoch[11];
 	int64_t v;
 
-	if (is_dir || strlen(name) < 42 || name[20] != '-' || strncmp(name + 31, ".checkpoint", 11) != 0)
+	if (is_dir || strlen(name) < 42 || name[20] != '-' || strncmp(name + 31, ST_FILE_METADATA_SNAPSHOT, 11) != 0)
 		return;
 	snprintf(end, sizeof end, "%.20s", name);
 	snprintf(epoch, sizeof epoch, "%.10s", name + 21);

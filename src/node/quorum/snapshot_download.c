@@ -6,6 +6,7 @@
 #include "base/say.h"
 #include "src/core/partition/offsets.h"
 #include "src/node/quorum/snapshot.h"
+#include "storage/file.tbl"
 
 /* This can run between two steps of raft, so raft learns at the end of the turn that its download has no job. */
 static void
@@ -50,7 +51,7 @@ begin_download(struct node *n, struct raft_snap id)
 		return RK_NO_SPACE;
 	rk_say(RK_INFO, "Fetching the metadata snapshot %" PRId64 "-%" PRId32 ": the quorum leader's log no "
 	    "longer has the records that this node needs.", id.end, id.epoch);
-	snprintf(suffix, sizeof suffix, ".part%" PRIu32, ++q->downloads);
+	snprintf(suffix, sizeof suffix, ST_FILE_PART "%" PRIu32, ++q->downloads);
 	return node_snap_job_create(q->download, suffix);
 }
 

@@ -2,6 +2,7 @@
 #include "base/compute/compute.h"
 #include "base/mem.h"
 #include "src/node/quorum/snapshot.h"
+#include "storage/file.tbl"
 
 /* These threads neither preempt the event loop nor delay syncs. Clients' tasks take this lane last. */
 enum { LANE = RK_COMPUTE_LANE + RK_COMPUTE_LANES - 1 };
@@ -9,7 +10,7 @@ enum { LANE = RK_COMPUTE_LANE + RK_COMPUTE_LANES - 1 };
 void
 node_snap_path(const struct node_quorum *q, struct raft_snap s, char path[PATH_MAX])
 {
-	snprintf(path, PATH_MAX, "%.*s/%020" PRId64 "-%010" PRId32 ".checkpoint", PATH_MAX - 64, q->folder, s.end, s.epoch);
+	snprintf(path, PATH_MAX, "%.*s/" ST_SNAPSHOT_NAME, PATH_MAX - 64, q->folder, s.end, s.epoch);
 }
 
 struct snapshot_job *

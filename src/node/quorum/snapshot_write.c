@@ -5,6 +5,7 @@
 #include "base/say.h"
 #include "src/meta/previous.h"
 #include "src/node/quorum/snapshot.h"
+#include "storage/file.tbl"
 
 enum { SYNC_BATCHES = 16 }; /* one sync of a whole large file would hold up the log's syncs */
 
@@ -95,7 +96,7 @@ start(struct node *n)
 	rk_arena_init(&a, SIZE_MAX);
 	j->writer = meta_writer_new(n->image, rk_wall(n->env) + rk_clock_behind_ms(n->env), set->version,
 	    set->version < 1 ? RK_STR_NULL : node_voters_encode(&set->voters, &a));
-	enum rk_err err = a.over ? RK_NO_MEMORY : node_snap_job_create(j, ".part");
+	enum rk_err err = a.over ? RK_NO_MEMORY : node_snap_job_create(j, ST_FILE_PART);
 	rk_arena_free(&a);
 	q->snapshot_wanted = false;
 	if (id.end == q->raft.log_end)

@@ -4,6 +4,7 @@
 #include "protocol/batch.h"
 #include "protocol/gen/metadata_records.h"
 #include "src/meta/meta.h"
+#include "storage/file.tbl"
 
 enum { ZK_MIGRATION = 1, ZK_PRE_MIGRATION = 2, FEATURES_MAX = 16 };
 
@@ -91,7 +92,7 @@ node_takeover_look(struct rk_env *env, const char *folder, struct node_found *fo
 	*found = (struct node_found){ .there = st_kafkas_there(env, folder) };
 	if (!found->there)
 		return true;
-	snprintf(path, sizeof path, "%.*s/log.mdb", PATH_MAX - 10, folder);
+	snprintf(path, sizeof path, "%.*s/" ST_FILE_METADATA_LOG, PATH_MAX - 10, folder);
 	if ((found->ours = rk_file_open(env, path, RK_OPEN_READ, &f) == RK_OK))
 		rk_file_drop(f);
 	rk_arena_init(&l.arena, 256u << 20);

@@ -5,6 +5,7 @@
  * from the index's last entry on, a few KiB. */
 #include "protocol/batch.h"
 #include "src/node/quorum/takeover.h"
+#include "storage/file.tbl"
 #include "storage/text.h"
 
 enum { POINTS_MAX = 256 << 20 };
@@ -25,7 +26,7 @@ reaches(struct rk_env *env, const char *folder, int64_t base, int64_t point)
 {
 	uint8_t head[KP_BATCH_HEAD];
 	uint64_t size, pos = node_takeover_position(env, folder, base, point);
-	struct rk_file *f = node_takeover_open(env, folder, base, ".log", &size);
+	struct rk_file *f = node_takeover_open(env, folder, base, ST_FILE_SEGMENT, &size);
 	bool good = false;
 
 	rk_assert(base < point);
@@ -91,8 +92,8 @@ is_whole(struct rk_env *env, struct conf_list dirs, const char *dir, char why[ST
 	int64_t count, index, point;
 
 	rk_arena_init(&a, POINTS_MAX);
-	bool clean = slurp(env, dir, ".kafka_cleanshutdown", &a, &text);
-	bool known = slurp(env, dir, "recovery-point-offset-checkpoint", &a, &text) && st_text_head(&text, &count);
+	bool clean = slurp(env, dir, ST_FILE_CLEAN_SHUTDOWN, &a, &text);
+	bool known = slurp(env, dir, "recovery-point" ST_FILE_CHECKPOINT, &a, &text) && st_text_head(&text, &count);
 	while (known && wrong == NULL && st_text_line(&text, &line))
 		if (st_text_word(&line, &topic) && st_text_int(&line, 0, &index) && st_text_int(&line, 1, &point)
 		    && JOIN(name, "%.*s-%" PRId64, topic.len, topic.at, index)) {

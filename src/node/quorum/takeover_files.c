@@ -1,5 +1,6 @@
 /* takeover_files.c - read-only access to the partition folders that Apache Kafka wrote. See takeover.h. */
 #include "src/node/quorum/takeover.h"
+#include "storage/file.tbl"
 #include "storage/log/index.h"
 #include "storage/text.h"
 
@@ -17,7 +18,7 @@ node_takeover_segment(const char *name, int64_t *base)
 {
 	const char *suffix = st_text_offset_name(name, base);
 
-	return suffix != NULL && strcmp(suffix, ".log") == 0;
+	return suffix != NULL && strcmp(suffix, ST_FILE_SEGMENT) == 0;
 }
 
 struct rk_file *
@@ -42,7 +43,7 @@ node_takeover_position(struct rk_env *env, const char *folder, int64_t base, int
 	uint8_t entry[ST_OFFSETS];
 	uint64_t size;
 	uint32_t pos = 0;
-	struct rk_file *index = node_takeover_open(env, folder, base, ".index", &size);
+	struct rk_file *index = node_takeover_open(env, folder, base, ST_FILE_OFFSET_INDEX, &size);
 
 	if (index == NULL)
 		return 0;

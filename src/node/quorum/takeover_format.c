@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "src/node/quorum/takeover.h"
+#include "storage/file.tbl"
 #include "storage/log/epochs.h"
 #include "storage/log/segment.h"
 
@@ -46,7 +47,7 @@ examine(const struct folder *f, int64_t base, int64_t offset)
 
 	rk_assert(offset >= base);
 	st_segment_init(&s, base);
-	if ((s.log = node_takeover_open(f->env, f->path, base, ".log", &size)) == NULL)
+	if ((s.log = node_takeover_open(f->env, f->path, base, ST_FILE_SEGMENT, &size)) == NULL)
 		return NOTHING;
 	s.bytes = (uint32_t)rk_min((int64_t)size, INT32_MAX);
 	uint32_t pos = offset > base && s.bytes > 0 ? node_takeover_position(f->env, f->path, base, offset) : 0;
@@ -91,7 +92,7 @@ first_epoch_start(const struct folder *f)
 	struct rk_str text;
 
 	rk_arena_init(&a, EPOCHS_MAX);
-	bool known = rk_env_slurp(f->env, rk_arena_print(&a, "%s/leader-epoch-checkpoint", f->path).at, &a, &text) == RK_OK
+	bool known = rk_env_slurp(f->env, rk_arena_print(&a, "%s/" ST_FILE_LEADER_EPOCHS, f->path).at, &a, &text) == RK_OK
 	    && st_epochs_read(&epochs, text) == RK_OK && epochs.count > 0;
 	int64_t start = known ? epochs.at[0].start : 0;
 	st_epochs_free(&epochs);

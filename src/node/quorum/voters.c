@@ -9,6 +9,7 @@
 #include "protocol/gen/control_records.h"
 #include "src/config/network/addresses.h"
 #include "src/node/quorum/snapshot_file.h"
+#include "storage/file.tbl"
 
 enum { LEADER_CHANGE = 2, KRAFT_VERSION = 5, VOTERS = 6, CHANGES_MAX = 4096 };
 
@@ -244,7 +245,7 @@ from_checkpoint(struct rk_env *env, const char *folder, struct st_mlog_snap id, 
 	char path[PATH_MAX];
 	struct rk_str bytes;
 
-	snprintf(path, sizeof path, "%.*s/%020" PRId64 "-%010" PRId32 ".checkpoint", PATH_MAX - 64, folder, id.end, id.epoch);
+	snprintf(path, sizeof path, "%.*s/" ST_SNAPSHOT_NAME, PATH_MAX - 64, folder, id.end, id.epoch);
 	enum rk_err err = id.end > 0 ? node_snapshot_verify(env, path, f->arena, &bytes)
 	    : rk_env_slurp(env, path, f->arena, &bytes);
 	if (err == RK_NOT_FOUND)

@@ -1,6 +1,7 @@
 /* usage_file.c - see usage_file.h. */
 #include "src/node/request/usage_file.h"
 #include "src/node/inside.h"
+#include "storage/file.tbl"
 
 enum { SAVE_MS = 50000, MONTHS_KEPT = 25, FILE_BYTES_MAX = 16 << 20, DAY_MS = 86400000 };
 
@@ -167,7 +168,7 @@ save_soon(struct rk_timer *t, int64_t now_ms)
 		access_meter_settle(f->meter, f->bill);
 	rk_arena_init(&a, FILE_BYTES_MAX);
 	struct rk_str text = access_bill_write(f->bill, &a);
-	enum rk_err err = text.len > 0 && path_of(f, access_bill_month(f->bill), ".new", path)
+	enum rk_err err = text.len > 0 && path_of(f, access_bill_month(f->bill), ST_FILE_NEW, path)
 	    ? rk_file_open(n->env, path, RK_OPEN_CREATE, &f->file) : RK_NO_MEMORY;
 	if (err == RK_OK)
 		err = rk_file_truncate(f->file, 0);

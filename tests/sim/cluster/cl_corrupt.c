@@ -161,7 +161,7 @@ visit_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	int64_t segment = strtoll(strrchr(path, '/') + 1, &suffix, 10), offset;
 	uint64_t pos = 0, last_pos = 0;
 
-	r->journaled |= strstr(suffix, ST_TAG_SUFFIX) != NULL;
+	r->journaled |= strstr(suffix, ST_FILE_JOURNAL_TAG) != NULL;
 	if (strcmp(suffix, ".log") != 0)
 		return;
 	r->first_segment = rk_min(r->first_segment, segment);

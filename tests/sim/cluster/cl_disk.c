@@ -6,6 +6,7 @@
  * A loss destroys one copy of acknowledged records. The node is "empty-handed" until it is back in every ISR, and
  * meanwhile no other copy is put at risk: no cluster survives the loss of all copies. */
 #include "src/node/inside.h"
+#include "storage/file.tbl"
 #include "storage/recovery/redo.h"
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "tests/sim/cluster/cl_progress.h"
@@ -238,7 +239,7 @@ lose_journal(struct cl_node *n, const char *dir)
 {
 	char path[160];
 
-	snprintf(path, sizeof path, "%s/" ST_JOURNAL_FILE, dir);
+	snprintf(path, sizeof path, "%s/" ST_FILE_JOURNAL, dir);
 	if (put_away(n, path, "journal"))
 		cl_tell(n->cl, "node %d loses %s", n->id, path);
 }

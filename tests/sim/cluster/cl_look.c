@@ -4,6 +4,7 @@
  * Every acknowledgement and every replica fetch leads to a look, so folder listings, batch positions and the journal's
  * contents are cached. The disk's version numbers say when a cached entry is stale. */
 #include "storage/recovery/redo.h"
+#include "storage/file.tbl"
 #include "tests/sim/cluster/cluster.h"
 
 enum { INDEXES = 128, JOURNAL_BLOCKS = 64 };
@@ -76,7 +77,7 @@ file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	size_t n = strlen(path);
 
 	(void)size;
-	if (n > 47 && strcmp(path + n - 10, ST_TAG_SUFFIX) == 0)
+	if (n > 47 && strcmp(path + n - 10, ST_FILE_JOURNAL_TAG) == 0)
 		st_tags_listed(&f->tags, strtoll(path + n - 47, NULL, 10), path + n - 27);
 	if (n >= 29 && strcmp(path + n - 9, ".log.swap") == 0)
 		f->swap = (struct segment){ inode, strtoll(path + n - 29, NULL, 10), f };
@@ -107,7 +108,7 @@ static void
 find_journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 {
 	(void)size;
-	if (strcmp(strrchr(path, '/') + 1, ST_JOURNAL_FILE) == 0)
+	if (strcmp(strrchr(path, '/') + 1, ST_FILE_JOURNAL) == 0)
 		((struct journal *)arg)->inode = inode;
 }
 

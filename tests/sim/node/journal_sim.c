@@ -69,7 +69,7 @@ die(bool power)
 	shelf_die(power);
 	sim_disk_evict(shelf.disk, (uint32_t)below(3) * 400000);
 	if (st_cycle_bytes != ST_CYCLE_BYTES && below(10) == 0) /* that may only cost time */
-		(void)sim_disk_flip(shelf.disk, "/d/" ST_RESUME_FILE, (uint64_t)below(1000));
+		(void)sim_disk_flip(shelf.disk, "/d/" ST_FILE_RESUME_POINTS, (uint64_t)below(1000));
 	if (below(4) == 0)
 		shelf.journal_bytes = (uint32_t)below(18) * 8192;
 	start();

@@ -1,5 +1,6 @@
 /* t_metadata.c - crashes while the metadata log changes hands with Kafka, and the syncs around LMDB's files. */
 #include "tests/storage/crash/crash.h"
+#include "storage/file.tbl"
 #include "storage/metadata/mlog_kafka.h"
 #include "storage/metadata/table.h"
 #include "tests/posix_world.h"
@@ -27,7 +28,7 @@ check_kafka_files(struct machine *m)
 
 	REQUIRE(m, stage < WRITTEN || holds(m, "/d" SEGMENT, batch) || holds(m, KEPT SEGMENT, batch));
 	REQUIRE(m, stage != WRITTEN || crash_exists(m, "/d/partition.metadata"));
-	REQUIRE(m, stage < BARRED || crash_exists(m, "/d/" ST_KAFKAS_BAR));
+	REQUIRE(m, stage < BARRED || crash_exists(m, "/d/" ST_FILE_KAFKA_BAR));
 	REQUIRE(m, stage < SET_ASIDE || (!st_kafkas_there(m->env, "/d") && holds(m, KEPT BOOTSTRAP, batch)));
 }
 

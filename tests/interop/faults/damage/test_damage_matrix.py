@@ -17,7 +17,8 @@ from damage_site import PATIENCE, TOPICS, DamageSite, retried
 from waiting import until
 
 PAGE = 4096
-ROWS = re.findall(r'^ST_FILE\((\w+), +(\w+), +"(.+?)", +(\w+),', Path(ROOT, "storage/file.tbl").read_text(), re.M)
+ROWS = [(kind.lower(), place, pattern.replace("@", name), access) for kind, name, place, pattern, access
+        in re.findall(r'^#define ST_FILE_(\w+) +"(.+?)" +/\* (\w+) +(\S+) +(\w+)', Path(ROOT, "storage/file.tbl").read_text(), re.M)]
 KINDS = [kind for kind, _, _, access in ROWS if access != "OTHER"]
 ENDINGS = ["clean", "crash"]
 
@@ -45,7 +46,7 @@ DAMAGES = {"removed": lambda data, at, older: None,
 def kind_of(relative):
     folder, _, name = str(relative).partition("/")
     place = "ROOT" if not name else "METADATA" if folder == "__cluster_metadata-0" else "LOG"
-    kinds = [kind for kind, where, pattern, _ in ROWS if where == place and fnmatch(name or folder, pattern)]
+    kinds = [kind for kind, where, pattern, _ in ROWS if where in (place, "ANY") and fnmatch(name or folder, pattern)]
     assert kinds, f"{relative} has no row in storage/file.tbl"
     return kinds[0]
 
