@@ -359,6 +359,7 @@ def test_hole(check):
     for path in Path(site[1].data, "t-0").glob(f"{20:020}.*"):
         path.unlink()
     site[1].remove_manifest()  # or the replica would be replaced
+    Path(site[1].data, "t-0", f"{0:020}.contiguous").touch()  # 0.9.0's record that the log has no deliberate gap
     assert site[1].start(60) and site.in_sync(["t"], 2)
     assert site.run("leader-election", "--election-type", "preferred", "--topic", "t", "--partition", "0").returncode == 0
     configure(site, "t", "remote.log.copy.disable=false,local.retention.bytes=1")

@@ -314,7 +314,8 @@ def test_failed_read(prepared, ending, check):
     node.kill()
 
 
-@pytest.mark.parametrize("fault", ["open:emfile:t-0/:after=2:times=4", "open:emfile:fresh-0:times=2", "dirsync:eio:fresh-0", "rename:eio:checkpoint",
+@pytest.mark.parametrize("fault", ["open:emfile:t-0/:after=2:times=4", "open:emfile:fresh-0:times=2", "dirsync:eio:fresh-0",
+                                   "rename:eio:checkpoint:after=4",  # a start writes the four checkpoints
                                    "rename:enospc:t-0/", "open:eio:t-0/:after=4", "write:enospc:t-0/:times=3"])
 def test_failed_names(start_node, check, fault):
     """No descriptor, no rename, no sync of a folder: an error, never a false success, and everything there afterwards."""
