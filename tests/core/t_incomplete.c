@@ -699,12 +699,16 @@ START_TEST(a_replica_is_replaced_only_under_another_leader)
 	ck_assert(rk_list_empty(&fetch.link));
 	ck_assert(!core_broken(t0()) && core_end(t0()) == 0 && find("t-0.*-stray/*40.log") != NULL);
 	ck_assert(st_pledge_broken(b.dir));
-	(void)core_apply(t0(), &(struct core_event){ .kind = CORE_ON_PROGRESS });
 	pass(1000);
 	ck_assert(!core_misplaced(b.core));
-	set_eligible(false);
+
+	/* Only its return to the ISR may end its membership of the ELR, so it must not wait for that. It is no witness. */
+	struct meta_log_report r;
+	(void)core_apply(t0(), &(struct core_event){ .kind = CORE_ON_PROGRESS });
 	pass(1000);
 	ck_assert(rk_uuid_eq(assign_directory(), st_dir_id(b.dir)));
+	partition_is(1, 0, -1, others, 0, true);
+	ck_assert(core_log_report(t0(), META_LOG_TRUSTED, &r) && r.trust == META_LOG_LOST);
 }
 END_TEST
 

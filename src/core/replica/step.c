@@ -124,8 +124,8 @@ on_refill_timer(struct core_status *s, facts *x, event *e)
 	}
 	rk_assert(s->health == CORE_REFILLING || s->health == CORE_REFILLED);
 	/* Without a leader, it must be a candidate for an unclean election like any follower that lags. */
-	bool ready = s->health == CORE_REFILLED || x->role == CORE_LEADER || (x->role == CORE_LEADERLESS && !e->in_isr);
-	if (e->in_elr || !ready)
+	bool competes = x->role == CORE_LEADERLESS && !e->in_isr && !e->in_elr;
+	if (s->health == CORE_REFILLING && x->role != CORE_LEADER && !competes)
 		return CORE_WAIT;
 	s->health = is_in_sync(x, e) ? CORE_CONFIRMED : CORE_UNCONFIRMED;
 	return CORE_REPORT_DIR;

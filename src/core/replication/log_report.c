@@ -4,6 +4,7 @@
 #include "src/core/inside.h"
 #include "src/core/replication/follow.h"
 #include "storage/dir/extent.h"
+#include "storage/dir/pledge.h"
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
 #include "storage/recovery/epochs_check.h"
@@ -136,13 +137,15 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 {
 	struct st_log *log;
 	bool confirmed = p->status.health == CORE_CONFIRMED;
+	/* A loss since the start counts too: a refilled replica can still be in the ELR. */
+	enum meta_log_trust trust = st_pledge_broken(core_of(p)->dir[p->dir]) ? META_LOG_LOST : at_start;
 	/* A mirror's leader truncates committed records, so a longer log is no better. It copies again what it lacks. */
-	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
+	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && trust != META_LOG_LOST;
 
 	rk_assert(p->follow != NULL && p->leader < 0);
 	if (core_incomplete(p))
 		return report_incomplete(p, r);
-	*r = (struct meta_log_report){ .trust = confirmed || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
+	*r = (struct meta_log_report){ .trust = confirmed || mirrored ? META_LOG_TRUSTED : trust, .start = -1 };
 	if (p->lineage->raised_epoch > 0 && p->lineage->raised_epoch == p->leader_epoch) /* the ISR is outdated */
 		r->trust = META_LOG_LOST;
 	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED;

@@ -301,24 +301,32 @@ ex_flip_epoch(struct ex_state *s, uint8_t b, uint8_t variant)
 	return ex_crash(s, b, EX_NOBODY);
 }
 
+/* A broker cannot be sure of itself, so that variant stands for a follower that keeps running, and so can enter the ELR.
+ * It serves nothing until the controller has its report, so the loss and the report are one step. */
 bool
 ex_lose_segment(struct ex_state *s, uint8_t b, uint8_t variant)
 {
 	struct ex_log log = s->broker[b].log;
 	uint8_t offset = variant / (EX_NOBODY + 1), sure = variant % (EX_NOBODY + 1);
 
-	if (offset >= log.end || offset < log.start || sure == b)
+	if (offset >= log.end || offset < log.start || (sure == b && (s->history[0].leader == b || ex_leads(s, b))))
 		return false;
-	ex_trace("broker %d restarts without the segment at offset %d, and registers\n", b, offset);
+	ex_trace(sure == b ? "broker %d finds the segment at offset %d missing\n"
+			   : "broker %d restarts without the segment at offset %d, and registers\n", b, offset);
 	log.missing = (uint8_t)(1 << offset);
 	log.synced = log.end;
 	log.high = log.start;
-	if (!restart(s, b, log, true, sure))
+	if (sure == b) {
+		s->broker[b].log = log;
+		s->broker[b].trust = EX_LOST;
+		s->broker[b].damaged = true;
+	} else if (!restart(s, b, log, true, sure)) {
 		return false;
+	}
 	rk_assert(ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_MISSING_FILES,
-	    .missing = { .records = true, .untouched = true } }).action == CORE_WITHDRAW);
+	    .missing = { .records = true, .untouched = sure != b } }).action == CORE_WITHDRAW);
 	(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_FAILURE, .health = CORE_WITHDRAWN });
-	return true;
+	return sure != b || ex_report_directory(s, b, 0);
 }
 
 /* As src/core/dirs/place.c and src/meta/dirs.c. */
