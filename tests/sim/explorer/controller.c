@@ -301,8 +301,8 @@ ex_flip_epoch(struct ex_state *s, uint8_t b, uint8_t variant)
 	return ex_crash(s, b, EX_NOBODY);
 }
 
-/* A broker cannot be sure of itself, so that variant stands for a follower that keeps running, and so can enter the ELR.
- * It serves nothing until the controller has its report, so the loss and the report are one step. */
+/* A broker cannot be sure of itself, so that variant stands for a follower that keeps running. That one can enter
+ * the ELR. It serves nothing until the controller has its report, so the loss and the report are one step. */
 bool
 ex_lose_segment(struct ex_state *s, uint8_t b, uint8_t variant)
 {
