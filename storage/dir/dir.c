@@ -100,6 +100,20 @@ load(struct st_dir *d, enum st_load how, struct st_dir_opened *o)
 	return err;
 }
 
+/* An imported folder's markers are removed afterwards, so they must be read whenever the manifest is written. */
+static void
+check_logs(struct st_dir *d, bool of_kafka)
+{
+	bool imports = d->manifest->state.importing;
+
+	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;) {
+		if (e->found && (imports || st_account_is_empty(e)))
+			st_import_folder(d, e, of_kafka);
+		if (e->found)
+			st_check_log(d, e);
+	}
+}
+
 /* Takes the directory over for this process. On a full disk it runs without that edit, and every change tries again. */
 static enum rk_err
 start(struct st_dir *d, bool of_kafka)
@@ -114,13 +128,7 @@ start(struct st_dir *d, bool of_kafka)
 	st_futures_take(d);
 	st_resume_load(d);
 	st_check_prefetch(d);
-	bool imports = s->importing;
-	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;) {
-		if (e->found && (imports || st_account_is_empty(e)))
-			st_import_folder(d, e, of_kafka);
-		if (e->found)
-			st_check_log(d, e);
-	}
+	check_logs(d, of_kafka);
 	d->manifest->needs_snapshot = d->manifest->changed = true;
 	enum rk_err err = st_manifest_commit(d);
 	st_import_finish(d);
@@ -191,9 +199,9 @@ st_dir_accept_loss(struct rk_env *env, const char *path, enum st_accept accept, 
 	struct st_dir *d;
 	enum rk_err err = st_dir_inspect(env, path, accept == ST_ACCEPT_NONE ? ST_LOAD_READ_ONLY : ST_LOAD_STOPPED, &d);
 
+	if (err == RK_OK)
+		check_logs(d, false);
 	for (struct st_entry *e = NULL; err == RK_OK && (e = st_entry_after(d, e)) != NULL;) {
-		if (e->found)
-			st_check_log(d, e);
 		if (!e->listed.incomplete)
 			continue;
 		if (accept != ST_ACCEPT_NONE)
@@ -259,7 +267,8 @@ st_dir_tick(struct st_dir *d, int64_t now_ms)
 		next_ms = now_ms;
 	st_leftovers_retry(d);
 	st_import_finish(d);
-	return d->leftovers > 0 && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
+	bool retries = d->leftovers > 0 || d->manifest->state.importing;
+	return retries && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
 }
 
 static void

@@ -70,10 +70,12 @@ st_account_list(struct st_dir *d, struct st_entry *e, int64_t base)
 {
 	struct st_listing *x = &e->listed;
 	uint32_t i = st_listing_find(x, base);
+	bool exists = i < x->count && x->at[i].base == base;
 
 	x->changed_base = rk_min(x->changed_base, base);
+	x->kept_last = (uint32_t)rk_min(x->kept_last, x->count - i - exists);
 	st_manifest_note(d, e);
-	if (i < x->count && x->at[i].base == base)
+	if (exists)
 		return &x->at[i];
 	if (x->count == x->cap) { /* most logs have one segment */
 		x->cap += x->cap / 2 + 1;
@@ -98,6 +100,7 @@ st_account_unlist(struct st_dir *d, struct st_entry *e, uint32_t at)
 	if (at > 0)
 		x->changed_base = rk_min(x->changed_base, x->at[at].base);
 	memmove(&x->at[at], &x->at[at + 1], (--x->count - at) * sizeof *x->at);
+	x->kept_last = (uint32_t)rk_min(x->kept_last, x->count - at);
 	return retracts;
 }
 

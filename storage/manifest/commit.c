@@ -55,6 +55,7 @@ take_entries(struct st_dir_manifest *m)
 		struct st_entry *e = rk_of(m->entries.next, struct st_entry, changed);
 		rk_list_del(&e->changed);
 		e->listed.changed_base = INT64_MAX;
+		e->listed.kept_last = e->listed.count;
 		if (e->forgotten)
 			rk_mem_put(e);
 	}

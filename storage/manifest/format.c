@@ -6,7 +6,8 @@
  *
  * The message is in protocol/schema/dir_manifest.kp. The first one is a snapshot of all accounts, and each later one
  * replaces the directory's state and some accounts. Of a log's segments, it keeps those from first_base to before
- * changed_base, and adds its own. An empty account stands for a log that is gone.
+ * changed_base, and the kept_last last ones, and puts its own between them. An empty account stands for a log that is
+ * gone.
  *
  * Each CRC continues the previous one, and the first continues that of the directory's ID. So the frames end at the
  * first one that is torn, damaged, left from before the snapshot, or another directory's. */
@@ -24,16 +25,17 @@ first_crc(const struct st_dir *d)
 /* --- writing */
 
 static struct kp_dir_manifest_logs
-record_of(const struct st_entry *e, int64_t changed_base)
+record_of(const struct st_entry *e, int64_t changed_base, uint32_t kept_last)
 {
 	const struct st_listing *x = &e->listed;
-	uint32_t from = st_listing_find(x, changed_base);
+	uint32_t from = st_listing_find(x, changed_base), end = (uint32_t)rk_max(from, x->count - kept_last);
 
 	return (struct kp_dir_manifest_logs){.topic = {e->topic, e->topic_len}, .partition = e->partition,
 	    .topic_id = e->topic_id, .recovery_point = e->recovery, .high_watermark = e->high, .log_start = e->start,
 	    .cleaned = e->cleaned, .gaps_end = e->gaps_end, .truncating = e->truncating, .preallocated = e->preallocated,
 	    .elsewhere = e->elsewhere, .accepted = (int8_t)x->accepted, .first_base = x->count > 0 ? x->at[0].base : INT64_MAX,
-	    .changed_base = changed_base, .segments = {from < x->count ? x->at + from : NULL, (int32_t)(x->count - from)}};
+	    .changed_base = changed_base, .kept_last = x->count - end,
+	    .segments = {from < end ? x->at + from : NULL, (int32_t)(end - from)}};
 }
 
 struct rk_str
@@ -47,10 +49,10 @@ st_manifest_encode(struct st_dir *d, bool snapshot, struct rk_arena *a)
 	edit.logs.at = rk_mem_get(((snapshot ? d->parts.count : rk_list_count(&m->entries)) + 1) * sizeof *edit.logs.at);
 	for (struct st_entry *e = NULL; snapshot && (e = st_entry_after(d, e)) != NULL;)
 		if (!st_account_is_empty(e))
-			edit.logs.at[edit.logs.len++] = record_of(e, 0);
+			edit.logs.at[edit.logs.len++] = record_of(e, 0, 0);
 	for (const struct rk_list *n = m->entries.next; !snapshot && n != &m->entries; n = n->next) {
 		const struct st_entry *e = rk_of(n, struct st_entry, changed);
-		edit.logs.at[edit.logs.len++] = record_of(e, e->listed.changed_base);
+		edit.logs.at[edit.logs.len++] = record_of(e, e->listed.changed_base, e->listed.kept_last);
 	}
 	rk_out_init(&out, a);
 	rk_out_put(&out, header, sizeof header);
@@ -125,19 +127,23 @@ st_manifest_decode_state(struct st_dir *d, const struct st_copy *c, int64_t *wri
 static bool
 apply_segments(struct st_listing *x, const struct kp_dir_manifest_logs *r)
 {
-	uint32_t first = st_listing_find(x, r->first_base), end = st_listing_find(x, r->changed_base);
+	uint32_t first = st_listing_find(x, r->first_base), end = (uint32_t)rk_max(first, st_listing_find(x, r->changed_base));
+	uint32_t head = end - first, own = (uint32_t)r->segments.len, count = head + own + r->kept_last;
 
-	x->count = end > first ? end - first : 0;
-	if (first > 0 && x->count > 0)
-		memmove(x->at, x->at + first, x->count * sizeof *x->at);
-	if (x->count + (uint32_t)r->segments.len > x->cap)
-		x->at = rk_mem_grow(x->at, (x->cap = x->count + (uint32_t)r->segments.len) * sizeof *x->at);
-	for (int32_t i = 0; i < r->segments.len; i++) {
-		const st_listed *s = &r->segments.at[i];
-		if (s->base <= (x->count == 0 ? -1 : x->at[x->count - 1].base) || s->end <= s->base)
+	if (r->kept_last > x->count - end)
+		return false;
+	if (count > x->cap)
+		x->at = rk_mem_grow(x->at, (x->cap = count) * sizeof *x->at);
+	if (head > 0 && first > 0)
+		memmove(x->at, x->at + first, head * sizeof *x->at);
+	if (r->kept_last > 0)
+		memmove(x->at + head + own, x->at + x->count - r->kept_last, r->kept_last * sizeof *x->at);
+	if (own > 0)
+		memcpy(x->at + head, r->segments.at, own * sizeof *x->at);
+	x->count = x->kept_last = count;
+	for (uint32_t i = head; i < count && i <= head + own; i++)
+		if (x->at[i].base <= (i == 0 ? -1 : x->at[i - 1].base) || x->at[i].end <= x->at[i].base)
 			return false;
-		x->at[x->count++] = *s;
-	}
 	return true;
 }
 

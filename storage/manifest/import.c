@@ -323,8 +323,9 @@ remove_old_files(const struct st_dir *d, const char *folder)
 	return err;
 }
 
-/* An earlier release writes these as soon as it runs, and they are removed before all others. */
-static const char *const evidence[] = {LIST, PLEDGE};
+/* An earlier release writes these as soon as it runs, and they are removed before all others. The list goes last,
+ * because an import that begins again needs it. */
+static const char *const evidence[] = {PLEDGE, LIST};
 
 bool
 st_import_is_due(const struct st_dir *d)
@@ -341,14 +342,14 @@ void
 st_import_finish(struct st_dir *d)
 {
 	char path[PATH_MAX];
-	enum rk_err err = RK_OK;
 
 	if (!d->manifest->state.importing || d->manifest->needs_snapshot || d->failed)
 		return;
-	for (uint32_t i = 0; (err == RK_OK || err == RK_NOT_FOUND) && i < rk_countof(evidence); i++)
-		err = st_dir_file(d, evidence[i], path) ? st_dir_unlink(d, path) : RK_KAFKA_STORAGE_ERROR;
-	if ((err != RK_OK && err != RK_NOT_FOUND) || rk_dir_sync(d->env, d->path) != RK_OK)
-		return;
+	for (uint32_t i = 0; i < rk_countof(evidence); i++) {
+		enum rk_err err = st_dir_file(d, evidence[i], path) ? st_dir_unlink(d, path) : RK_KAFKA_STORAGE_ERROR;
+		if ((err != RK_OK && err != RK_NOT_FOUND) || rk_dir_sync(d->env, d->path) != RK_OK)
+			return;
+	}
 	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)
 		if (e->found && st_entry_file(d, e, "", path))
 			(void)!remove_old_files(d, path);

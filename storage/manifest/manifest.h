@@ -35,7 +35,8 @@ typedef struct kp_dir_manifest_logs_segments st_listed;
 struct st_listing {
 	st_listed *at; /* ascending */
 	uint32_t count, cap, next_probe;
-	int64_t changed_base; /* the next edit has the segments from here on */
+	int64_t changed_base; /* the next edit has the segments from here on, */
+	uint32_t kept_last;   /* except so many at the end, which have not changed */
 	enum st_accept accepted;
 	bool incomplete, giving_up; /* not stored */
 };
