@@ -22,8 +22,10 @@ st_branch_inherit(struct st_branch *b, struct kp_epoch e)
 struct kp_history
 st_branch_history(const struct st_branch *b)
 {
-	return b == NULL ? (struct kp_history){ 0 } : (struct kp_history){ .kind = KP_HISTORY_BRANCH, .count = b->epochs,
-		.entry = b->epoch, .end = b->end, .own_epoch = (int32_t)b->leader_epoch };
+	if (b == NULL)
+		return (struct kp_history){ 0 };
+	return (struct kp_history){ .kind = KP_HISTORY_BRANCH, .count = b->epochs, .entry = b->epoch, .end = b->end,
+		.own_epoch = (int32_t)b->leader_epoch };
 }
 
 struct kp_tip

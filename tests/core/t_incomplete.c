@@ -591,7 +591,8 @@ START_TEST(the_listed_log_start_does_not_apply_after_kafka)
 	list_log_start(RECORDS + 1);
 	go_down(true);
 	ck_assert_int_eq(rk_env_spill(&b.w.env, path_of("log-start-offset-checkpoint"), "0\n0\n", 4), RK_OK);
-	ck_assert_int_eq((kafka ? st_dir_take_over : st_dir_open)(&b.w.env, b.path, &meta, &d, &opened), RK_OK);
+	ck_assert_int_eq(kafka ? st_dir_take_over(&b.w.env, b.path, &meta, &d, &opened)
+			       : st_dir_open(&b.w.env, b.path, &meta, &d, &opened), RK_OK);
 	ck_assert(st_dir_lookup(d, rk_lit("t"), 0, &found));
 	ck_assert_int_eq(found.start, kafka ? -1 : RECORDS + 1);
 	st_dir_free(d);
