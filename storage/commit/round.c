@@ -522,6 +522,7 @@ st_logs_sync_recovered(struct st_recovery *all, uint32_t count)
 		if ((of[i].waits = all[i].err == RK_OK && all[i].needs_sync)) {
 			rk_assert(l->sync == NULL && l->hot->root_dirty);
 			if (root != l->dir)
+				/* Sync kept: the start's edit of the manifest does the same, unless a full disk prevents it. */
 				root_err = rk_dir_sync(st_log_env(l), l->dir->path);
 			root = l->dir;
 			all[i].err = root_err == RK_OK ? take_all(l, &x, &of[i].epochs) : root_err;

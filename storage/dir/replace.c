@@ -46,6 +46,7 @@ install(struct st_replace *r)
 	if (err != RK_OK || !r->sync_folder || rk_file_open(d->env, d->path, RK_OPEN_READ, &r->file) == RK_OK)
 		return err;
 	r->file = NULL;
+	/* Sync kept: it stands in for the one in step while no descriptor is free. */
 	return rk_dir_sync(d->env, d->path);
 }
 

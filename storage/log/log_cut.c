@@ -250,6 +250,7 @@ forget_epochs(struct st_log *l)
 		return err;
 	if (st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
 		err = st_dir_unlink(l->dir, path);
+	/* Sync kept: old epochs must not return with the new segment. No crash test restarts a tiered log on a full disk. */
 	return err == RK_OK || err == RK_NOT_FOUND ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }
 

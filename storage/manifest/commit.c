@@ -404,6 +404,8 @@ st_manifest_rewrite_copy(struct st_dir *d, uint32_t copy, struct rk_str bytes)
 		return err;
 	(void)rk_file_take_error(f);
 	if ((err = rk_file_write(f, 0, bytes.at, (uint32_t)bytes.len)) == RK_OK)
+		/* Sync kept: a kill during a snapshot and then a power failure could tear both copies. In the crash tests, that
+		 * second crash tears nothing. */
 		err = rk_file_sync_wait(f);
 	rk_file_drop(f);
 	return err;

@@ -67,6 +67,7 @@ take_marker(struct st_dir *d, enum st_load how, struct rk_arena *a, struct rk_st
 	if (err != RK_OK || how >= ST_LOAD_STOPPED)
 		return err == RK_NOT_FOUND ? RK_OK : err;
 	err = st_dir_unlink(d, path);
+	/* Sync kept: the start's edit of the manifest does the same, unless a full disk prevents it. */
 	return err == RK_OK ? rk_dir_sync(d->env, d->path) : err;
 }
 

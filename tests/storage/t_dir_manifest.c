@@ -1,5 +1,6 @@
 /* t_dir_manifest.c - the edits of a log directory's manifest. The crash tests have their durability. */
 #include "storage/dir/inventory.h"
+#include "storage/dir/pledge.h"
 #include "tests/claim.h"
 #include "tests/storage/journal_help.h"
 
@@ -65,6 +66,23 @@ START_TEST(an_edit_of_one_segment_does_not_grow_with_the_log)
 }
 END_TEST
 
+/* Otherwise the loss of its folder would go unnoticed, although its records were acknowledged. */
+START_TEST(a_log_with_write_caching_is_listed_without_a_request_to_sync)
+{
+	struct st_log *l = shelf.at[0].log;
+
+	st_log_claim(l);
+	shelf_rest();
+	ck_assert(rk_uuid_zero(l->entry->topic_id));
+	(void)!st_pledge_cache(l);
+	shelf_rest();
+	struct st_dir *d = read_back();
+	const struct st_entry *stored = st_dir_entry(d, rk_lit("t"), 0, false);
+	ck_assert(stored != NULL && !rk_uuid_zero(stored->topic_id));
+	st_dir_close(d);
+}
+END_TEST
+
 static void
 count_log(void *count, const char *topic, int32_t partition, const struct st_missing *missing)
 {
@@ -97,6 +115,7 @@ int
 main(void)
 {
 	const TTest *const all[] = { edits_add_up_to_the_list_in_memory, an_edit_of_one_segment_does_not_grow_with_the_log,
+		a_log_with_write_caching_is_listed_without_a_request_to_sync,
 		accepting_a_loss_imports_the_markers_that_it_removes };
 
 	return claims("dir_manifest", all, rk_countof(all), before, shelf_end);

@@ -206,12 +206,35 @@ SCENARIO(declare_without_a_write)
 	sim_disk_faults(m->world.disk)->write_eio = 0;
 }
 
+SCENARIO(declare_without_a_write_or_a_removal)
+{
+	crash_prepare(m, 3);
+	m->no_remove = true;
+	sim_disk_faults(m->world.disk)->write_eio = 1000000;
+	declare_loss(m);
+	sim_disk_faults(m->world.disk)->write_eio = 0;
+}
+
+/* A missing copy would count as a loss. */
+SCENARIO(replace_a_removed_copy_of_the_manifest)
+{
+	crash_prepare(m, 3);
+	m->armed = false;
+	MUST(m, rk_path_remove(m->env, "/d/rookery-manifest.0"));
+	MUST(m, rk_dir_sync(m->env, "/d"));
+	st_manifest_note(m->dir, NULL);
+	MUST(m, st_manifest_commit(m->dir));
+	m->armed = true;
+	crash_point(m);
+}
+
 int
 main(void)
 {
 	const TTest *all[] = { repair_in_place, repair_by_rewriting, repair_an_unsynced_segment,
 		rebuild_lost_indexes, recovery_sets_damage_aside, recovery_finds_a_segment_missing, declare_a_loss,
-		declare_on_a_full_disk, declare_without_a_write, accept_a_shortened_segment };
+		declare_on_a_full_disk, declare_without_a_write, declare_without_a_write_or_a_removal,
+		replace_a_removed_copy_of_the_manifest, accept_a_shortened_segment };
 
 	return claims("damage", all, rk_countof(all), NULL, NULL);
 }

@@ -102,6 +102,30 @@ SCENARIO(write_checkpoints)
 	crash_settle(m);
 }
 
+static void
+check_exported(struct machine *m)
+{
+	struct rk_str text;
+
+	MUST(m, rk_env_slurp(m->env, "/d/replication-offset-checkpoint", &m->arena, &text));
+	REQUIRE(m, rk_str_is(text, "0\n1\nt 0 5\n") || rk_str_is(text, "0\n1\nt 0 15\n"));
+}
+
+/* Kafka and the import find the old text or the new one. */
+SCENARIO(export_a_checkpoint)
+{
+	crash_prepare(m, 15);
+	m->armed = false;
+	st_dir_set_high(m->dir, CRASH_TOPIC, 0, 5);
+	MUST(m, st_export_all(m->dir));
+	m->armed = m->model.no_logs = true;
+	m->model.check = check_exported;
+	st_dir_set_high(m->dir, CRASH_TOPIC, 0, 15);
+	m->dir->manifest->export.due_ms = 0;
+	crash_settle(m);
+	REQUIRE(m, m->dir->manifest->export.outdated == 0);
+}
+
 /* A repeated DeleteRecords is acknowledged at once if the recovered log calls its start durable. */
 static void
 acknowledge_start(struct machine *m)
@@ -280,7 +304,7 @@ int
 main(void)
 {
 	const TTest *all[] = { format_a_directory, stop_cleanly_and_start, recover_from_a_power_failure,
-		recover_from_a_kill, recover_cached_records, close_an_idle_log, write_checkpoints,
+		recover_from_a_kill, recover_cached_records, close_an_idle_log, write_checkpoints, export_a_checkpoint,
 		replace_the_manifest_by_a_snapshot, import_from_an_earlier_release, delete_records,
 		delete_and_create_again, delete_on_a_full_disk,
 		move_into_the_directory, move_out_of_the_directory, assign_a_topic_id,
