@@ -4,10 +4,9 @@ import time
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
 
 from cluster import sh
-from raw import batch
+from raw import batch, record
 from sites import Site
 from waiting import until
 
@@ -47,10 +46,11 @@ def test_new_disk_in_rolling_restart(scratch, check):
                                         "replica.fetch.max.bytes=20000", "auto.leader.rebalance.enable=false"])
     assert site.create("t", assigned=[(1, 2, 3)], cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0) == 0
     assert site.in_sync(["t"])
-    producer = Producer({"bootstrap.servers": site.bootstrap(), "batch.size": 10000, "log_level": 0})
-    for i in range(8000):
-        producer.produce("t", bytes(1000), str(i) if i % 2 else "repeated", timestamp=OLD_MS)
-    assert producer.flush(60) == 0
+    with site[1].conn(60) as c:
+        c.wait_leader("t")
+        for first in range(0, 8000, 10):
+            records = b"".join(record(i, bytes(1000), b"%d" % (first + i) if i % 2 else b"repeated") for i in range(10))
+            assert c.produce("t", batch([], payload=records, count=10, now=OLD_MS))[0] == 0
 
     def size(member):
         return sum(path.stat().st_size for path in Path(member.data).glob("t-0/*.log") if path.exists())
