@@ -99,7 +99,6 @@ import(struct st_dir *d, enum st_load how, struct rk_str marker, bool damaged, s
 	m->state = (struct kp_dir_manifest_state){.importing = true, .incarnations.at = m->incarnations};
 	enum rk_err err = st_import_dir(d, marker, how == ST_LOAD_FROM_KAFKA, o);
 	if (damaged && how != ST_LOAD_FROM_KAFKA) {
-		RK_RARE("manifest: neither copy is intact");
 		rk_say(RK_WARN, "Neither copy of %s/rookery-manifest is intact and this directory's. It is rebuilt from the other "
 		    "files, so missing segments can go unnoticed this time. Check the disk.", d->path);
 		o->clean = false; /* only recovery can show that the same accident has spared the end of each log */
