@@ -51,7 +51,7 @@ def test_long_recovery(node, connect, check):
     node.kill()
     hang = Path("hang").absolute()
     hang.touch()
-    check.says("the command does not wait", daemon(node, variables=["ROOKERY_FAULT=fsync:hang:/data", f"ROOKERY_FAULT_HANG={hang}"]), 0,
+    check.says("the command does not wait", daemon(node, variables=["ROOKERY_FAULT=fsync:hang:/data/t-0", f"ROOKERY_FAULT_HANG={hang}"]), 0,
                "still starting")
     assert until(lambda: "recovering their logs" in LOG.read_text(), 60)
     hang.unlink()
