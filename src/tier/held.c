@@ -89,10 +89,10 @@ forget(struct tier *t, struct tiered_topic *e)
 static void
 on_listed(void *tier, const char *name, bool is_dir)
 {
-	size_t prefix = strlen(ST_FILE_TIERED_TOPIC);
+	const char *text = rk_after_prefix(name, ST_FILE_TIERED_TOPIC);
 	struct rk_uuid id;
 
-	if (!is_dir && strncmp(name, ST_FILE_TIERED_TOPIC, prefix) == 0 && rk_uuid_parse(rk_str_of(name + prefix), &id))
+	if (!is_dir && text != NULL && rk_uuid_parse(rk_str_of(text), &id))
 		add(tier, id);
 }
 

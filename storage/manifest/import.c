@@ -30,12 +30,6 @@ struct import {
 	bool corrupt; /* a checkpoint that may have shown a loss */
 };
 
-static bool
-begins(const char *name, const char *prefix)
-{
-	return strncmp(name, prefix, strlen(prefix)) == 0;
-}
-
 static enum rk_err
 slurp(struct import *x, const char *name, char path[PATH_MAX], struct rk_str *text)
 {
@@ -113,9 +107,9 @@ take_name(void *arg, const char *name, bool is_dir)
 	struct rk_uuid topic_id;
 	int64_t number;
 
-	if (is_dir || !begins(name, INVENTORY))
+	if (is_dir || rk_after_prefix(name, INVENTORY) == NULL)
 		return;
-	if (begins(name, SEAL)) {
+	if (rk_after_prefix(name, SEAL) != NULL) {
 		x->seals += rk_str_int(rk_str_of(name + strlen(SEAL)), &x->seal);
 		return;
 	}
@@ -300,8 +294,8 @@ collect(void *arg, const char *name, bool is_dir)
 	struct names *all = arg;
 	int64_t offset;
 
-	if (is_dir || !(begins(name, INVENTORY) || begins(name, PLEDGE) || begins(name, LIST)
-		|| marker_of(name, &offset) != NO_MARKER))
+	if (is_dir || !(rk_after_prefix(name, INVENTORY) != NULL || rk_after_prefix(name, PLEDGE) != NULL
+		|| rk_after_prefix(name, LIST) != NULL || marker_of(name, &offset) != NO_MARKER))
 		return;
 	*(char **)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof *all->at) = rk_mem_str(name, strlen(name));
 	all->count++;
