@@ -209,7 +209,8 @@ st_futures_take(struct st_dir *d)
 			e->left = !d->was_clean;
 			e->tail = rk_mem_str(l->name + head, strlen(l->name + head));
 			e->topic_id = (struct rk_uuid){{0}}; /* a crash has interrupted st_log_promote */
-			e->listed.count = 0;
+			while (e->listed.count > 0)
+				st_account_unlist(d, e, e->listed.count - 1);
 		}
 	}
 	st_futures_forget(d);

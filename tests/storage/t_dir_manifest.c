@@ -66,6 +66,25 @@ START_TEST(an_edit_of_one_segment_does_not_grow_with_the_log)
 }
 END_TEST
 
+START_TEST(an_interrupted_promotion_leaves_a_list_that_can_be_edited)
+{
+	struct st_dir_opened how;
+
+	list(shelf.at[0].log->entry, 0, 0);
+	ck_assert_int_eq(st_manifest_commit(shelf.dir), RK_OK);
+	shelf_die(false);
+	sim_world_begin(&shelf.w, &shelf);
+	ck_assert_int_eq(rk_path_rename(&shelf.w.env, "/d/t-0", "/d/t-0.0123456789abcdef0123456789abcdef-future"), RK_OK);
+	ck_assert_int_eq(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how), RK_OK);
+	st_dir_set_high(shelf.dir, rk_lit("t"), 0, 1);
+	ck_assert_int_eq(st_manifest_commit(shelf.dir), RK_OK);
+	struct st_dir *d = read_back();
+	const struct st_entry *stored = st_dir_entry(d, rk_lit("t"), 0, false);
+	ck_assert(stored != NULL && stored->high == 1 && stored->listed.count == 0);
+	st_dir_close(d);
+}
+END_TEST
+
 /* Otherwise the loss of its folder would go unnoticed, although its records were acknowledged. */
 START_TEST(a_log_with_write_caching_is_listed_without_a_request_to_sync)
 {
@@ -115,6 +134,7 @@ int
 main(void)
 {
 	const TTest *const all[] = { edits_add_up_to_the_list_in_memory, an_edit_of_one_segment_does_not_grow_with_the_log,
+		an_interrupted_promotion_leaves_a_list_that_can_be_edited,
 		a_log_with_write_caching_is_listed_without_a_request_to_sync,
 		accepting_a_loss_imports_the_markers_that_it_removes };
 
