@@ -27,7 +27,7 @@ static struct kp_tip
 tip_after(const struct kp_history *h, uint32_t entries)
 {
 	return (struct kp_tip){ entries == 0 ? -1 : h->entry[entries - 1].epoch,
-		entries < h->count ? rk_min(h->entry[entries].start, h->end) : h->end };
+		entries < h->count ? rk_min(h->entry[entries].start, h->end) : h->end, entries == 0 ? 0 : h->entry[entries - 1].id };
 }
 
 struct kp_tip
@@ -47,7 +47,7 @@ shared_end(const struct kp_history *h, struct kp_tip tip)
 	if (h->dropped_epoch > 0 && tip.epoch >= h->dropped_epoch)
 		return 0;
 	uint32_t n = count_up_to(h, tip.epoch);
-	if (n == 0 ? !branch : h->entry[n - 1].epoch != tip.epoch)
+	if (n == 0 ? !branch : h->entry[n - 1].epoch != tip.epoch || kp_ids_differ(h->entry[n - 1].id, tip.id))
 		return 0;
 	int64_t end = rk_min(tip.end, tip_after(h, n).end);
 	return h->kind == KP_HISTORY_LOG && end <= h->entry[n - 1].start ? 0 : end;
@@ -68,7 +68,7 @@ kp_history_fork(struct kp_history log, struct kp_history other)
 		if (tip.end > rk_max(log.entry[n - 1].start, log.start))
 			return tip;
 	}
-	return (struct kp_tip){ -1, log.start };
+	return (struct kp_tip){ -1, log.start, 0 };
 }
 
 /* --- Entries that skip leader epochs */

@@ -2,19 +2,24 @@
  *
  * A history is a list of entries, one for each leader epoch. An entry forks from the one before it, its parent, at the
  * offset of its first record. One leader writes all records of an epoch, and only appends. So two histories that share
- * an entry also share its ancestors, and are equal until the first of them leaves that entry. */
+ * an entry also share its ancestors, and are equal until the first of them leaves that entry.
+ *
+ * A rollback of the metadata can give two leaders the same epoch, so an entry also has an ID. Entries are the same if
+ * their epochs are, unless both IDs are known and differ. */
 #ifndef KP_HISTORY_H
 #define KP_HISTORY_H
 
 struct kp_epoch {
 	int32_t epoch;
 	int64_t start;
+	uint32_t id; /* 0: unknown */
 };
 
 /* The end of a history, and the leader epoch of its last record; -1 if that is unknown. */
 struct kp_tip {
 	int32_t epoch;
 	int64_t end;
+	uint32_t id;
 };
 
 enum kp_history_kind {
@@ -33,6 +38,12 @@ struct kp_history {
 	int32_t own_epoch;     /* of a branch */
 	int32_t dropped_epoch; /* a branch has inherited no record from this epoch on; 0: no such limit */
 };
+
+static inline bool
+kp_ids_differ(uint32_t a, uint32_t b)
+{
+	return a != 0 && b != 0 && a != b;
+}
 
 static inline bool
 kp_tip_precedes(struct kp_tip a, struct kp_tip b)

@@ -77,5 +77,5 @@ st_text_is_written(const char *name)
 	for (uint32_t i = 0; kind != NULL && i < rk_countof(written); i++)
 		if (strcmp(kind, written[i]) == 0)
 			return true;
-	return strcmp(name, ST_FILE_LEADER_EPOCHS ST_FILE_DRAFT) == 0;
+	return strcmp(name, ST_FILE_LEADER_EPOCHS) == 0;
 }

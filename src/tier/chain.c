@@ -29,11 +29,11 @@ static void
 recover_epochs(const struct tier_chain_key *key, const struct st_history *h, const struct st_epochs *known,
     struct st_epochs *all)
 {
-	struct kp_epoch first = known->count > 0 ? known->at[0] : (struct kp_epoch){ INT32_MAX, key->local_start };
+	struct kp_epoch first = known->count > 0 ? known->at[0] : (struct kp_epoch){ INT32_MAX, key->local_start, 0 };
 	struct st_epochs found = { 0 }; /* descending */
 
 	while (first.start > key->start) {
-		struct kp_epoch best = { epoch_before(h, first, st_epochs_last(all)), first.start };
+		struct kp_epoch best = { epoch_before(h, first, st_epochs_last(all)), first.start, 0 };
 		if (best.epoch < 0)
 			break;
 		rk_list_each(&h->entries, m) {

@@ -6,7 +6,6 @@
  * on it. */
 #include "base/logging/rare.h"
 #include "src/tier/owner.h"
-#include "storage/recovery/epochs_check.h"
 #include "storage/tiered/compare.h"
 
 enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4, PROOF_LIFETIME_MS = 3600000 };

@@ -111,9 +111,8 @@ st_durable_take_names(struct st_log *l)
 	l->hot->folder_dirty = l->hot->root_dirty = false;
 }
 
-/* Only a full round counts a renamed epoch checkpoint as durable, so that round must sync the folder again. */
 void
 st_durable_take_tag(struct st_log *l)
 {
-	l->hot->folder_dirty = l->hot->epochs_named;
+	l->hot->folder_dirty = false;
 }

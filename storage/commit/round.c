@@ -99,38 +99,32 @@ take_snapshot(struct st_log *l, struct list *x, int64_t offset)
 		(void)!take_small(l, x, path);
 }
 
-/* Writes the epochs' text beside the checkpoint. A full disk only puts it off. */
+/* Overwrites leader-epoch-checkpoint, which only other software and the import read. A full disk only puts it off. */
 static enum rk_err
-take_epochs(struct st_log *l, struct list *x, bool *taken)
+take_epochs(struct st_log *l, struct list *x)
 {
 	char path[PATH_MAX];
 	struct rk_arena a;
 	struct rk_file *f;
 
-	*taken = false;
-	if (!st_log_file(l, ST_FILE_LEADER_EPOCHS ST_FILE_DRAFT, path))
+	if (!st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, STATE_MAX);
 	struct rk_str text = st_epochs_write(&l->hot->epochs, &a);
-	enum rk_err err =
-	    text.len < 0 ? RK_NO_SPACE : rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
+	enum rk_err err = text.len < 0 ? RK_NO_SPACE : st_durable_create(l, path, &f);
 	if (err == RK_OK) {
-		err = rk_file_truncate(f, 0);
-		if (err == RK_OK)
-			err = rk_file_write(f, 0, text.at, (uint32_t)text.len);
-		if (err == RK_OK)
-			take(x, f);
-		else
-			rk_file_drop(f);
+		(void)rk_file_take_error(f); /* it concerns bytes that are replaced */
+		if ((err = rk_file_write(f, 0, text.at, (uint32_t)text.len)) == RK_OK)
+			err = rk_file_truncate(f, (uint64_t)text.len);
+		take(x, f);
 	}
 	rk_arena_free(&a);
-	*taken = err == RK_OK;
 	l->hot->epochs_dirty = err != RK_OK;
 	return err == RK_NO_SPACE ? RK_OK : err;
 }
 
 static enum rk_err
-take_all(struct st_log *l, struct list *x, bool *epochs)
+take_all(struct st_log *l, struct list *x)
 {
 	struct st_hot *h = l->hot;
 	char path[PATH_MAX];
@@ -145,9 +139,8 @@ take_all(struct st_log *l, struct list *x, bool *epochs)
 		if (err == RK_OK && rolled)
 			take_snapshot(l, x, h->seg[i + 1].base);
 	}
-	*epochs = false;
 	if (err == RK_OK && h->epochs_dirty)
-		err = take_epochs(l, x, epochs);
+		err = take_epochs(l, x);
 	if (err == RK_OK && h->settling)
 		take_snapshot(l, x, l->end);
 	if (err == RK_OK && h->root_dirty && st_log_file(l, ST_FILE_TOPIC_ID, path)) {
@@ -164,35 +157,6 @@ take_all(struct st_log *l, struct list *x, bool *epochs)
 		err = take_segment(l, x, st_log_active(l));
 	}
 	return err;
-}
-
-static void
-round_epochs(struct st_log *l, const struct st_sync *r)
-{
-	struct st_hot *h = l->hot;
-	char from[PATH_MAX], to[PATH_MAX];
-
-	rk_assert(l->sync == NULL && h != NULL);
-	if (r->named && !r->epochs && !h->epochs_dirty) {
-		h->epochs_named = false;
-		h->epochs_safe = INT64_MAX;
-	}
-	if (!r->epochs || !st_log_file(l, ST_FILE_LEADER_EPOCHS ST_FILE_DRAFT, from)
-	    || !st_log_file(l, ST_FILE_LEADER_EPOCHS, to))
-		return;
-	enum rk_err err = st_durable_rename(l, NULL, from, to);
-	if (err == RK_NOT_FOUND)
-		return; /* a truncation has written a newer one meanwhile */
-	if (err == RK_NO_SPACE) {
-		h->epochs_dirty = true; /* the next round tries again; until then the recovery point stays below them */
-		return;
-	}
-	if (err != RK_OK) {
-		st_log_break(l, "the leader epoch checkpoint could not be written", err);
-		return;
-	}
-	h->epochs_named = true;
-	l->again = true;
 }
 
 /* The pages may be evicted now, and with write.caching their records were acknowledged: even a full disk loses them. */
@@ -224,8 +188,8 @@ files_synced(struct st_log *l, const struct st_sync *r)
 	struct st_hot *h = l->hot;
 
 	st_durable_synced(l, rk_min(r->target, l->end));
-	round_epochs(l, r);
-	if (st_resume_round_over(l) && h->checkpoint.state == ST_CHECKPOINT_SYNCING)
+	st_resume_round_over(l);
+	if (h->checkpoint.state == ST_CHECKPOINT_SYNCING)
 		st_checkpoint_end(l);
 	release_copies(l, r);
 	if (r->settles) {
@@ -345,9 +309,8 @@ plan_round(struct st_log *l, struct st_sync *r, struct list *x)
 	if (st_checkpoint_begin(l) || st_checkpoint_catch_up(l))
 		st_resume_round_begins(l);
 	st_journal_round_begins(l);
-	enum rk_err err = take_all(l, x, &r->epochs);
+	enum rk_err err = take_all(l, x);
 	r->target = l->end;
-	r->named = h->epochs_named && h->folder_dirty;
 	r->settles = h->settling;
 	st_durable_take_names(l);
 	h->unsynced_ms = -1;
@@ -444,20 +407,19 @@ st_log_settle(struct st_log *l)
 	if (err != RK_OK)
 		return err;
 	st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
+	l->hot->epochs_dirty |= l->hot->epochs.count > 0; /* a crash or damage may have left the file wrong */
 	l->hot->settling = true;
 	return RK_OK;
 }
 
 /* The files of take_all have been synced, with this result. */
 static enum rk_err
-finish_wait(struct st_log *l, bool epochs, enum rk_err err)
+finish_wait(struct st_log *l, enum rk_err err)
 {
 	char path[PATH_MAX];
 
 	if (err == RK_OK)
 		err = st_verify_now(l);
-	if (err == RK_OK && (epochs || l->hot->epochs_named || l->hot->epochs_safe != INT64_MAX))
-		err = st_log_save_epochs(l, l->hot->epochs_safe);
 	if (err != RK_OK) {
 		sync_failed(l, err);
 		return err;
@@ -484,10 +446,9 @@ enum rk_err
 st_log_sync_wait(struct st_log *l)
 {
 	struct list x = {0};
-	bool epochs;
 
 	rk_assert(l->hot != NULL);
-	enum rk_err err = take_all(l, &x, &epochs);
+	enum rk_err err = take_all(l, &x);
 	if (err == RK_OK && l->sync != NULL) /* a file of that round may have failed, which no second sync reports */
 		err = l->sync->err;
 	if (l->sync != NULL) /* its files are under way, and not in the list: once more */
@@ -499,7 +460,7 @@ st_log_sync_wait(struct st_log *l)
 		rk_file_drop(x.at[i]);
 	}
 	rk_mem_put(x.at);
-	if ((err = finish_wait(l, epochs, err)) == RK_OK
+	if ((err = finish_wait(l, err)) == RK_OK
 	    && (st_account_synced(l, l->end) || (l->sync != NULL && !rk_list_empty(&l->sync->listing.in)))
 	    && st_manifest_commit(l->dir) == RK_KAFKA_STORAGE_ERROR)
 		err = RK_KAFKA_STORAGE_ERROR;
@@ -511,7 +472,7 @@ st_logs_sync_recovered(struct st_recovery *all, uint32_t count)
 {
 	struct {
 		uint32_t files_end;
-		bool waits, epochs;
+		bool waits;
 	} *of = rk_mem_get(count * sizeof *of);
 	struct list x = {.root_synced = true};
 	const struct st_dir *root = NULL;
@@ -525,7 +486,7 @@ st_logs_sync_recovered(struct st_recovery *all, uint32_t count)
 				/* Sync kept: the start's edit of the manifest does the same, unless a full disk prevents it. */
 				root_err = rk_dir_sync(st_log_env(l), l->dir->path);
 			root = l->dir;
-			all[i].err = root_err == RK_OK ? take_all(l, &x, &of[i].epochs) : root_err;
+			all[i].err = root_err == RK_OK ? take_all(l, &x) : root_err;
 		}
 		of[i].files_end = x.count;
 	}
@@ -539,7 +500,7 @@ st_logs_sync_recovered(struct st_recovery *all, uint32_t count)
 	st_verify_recovered(all, count);
 	for (uint32_t i = 0; i < count; i++)
 		if (of[i].waits)
-			all[i].err = finish_wait(all[i].log, of[i].epochs, all[i].err);
+			all[i].err = finish_wait(all[i].log, all[i].err);
 	rk_mem_put(result);
 	rk_mem_put(x.at);
 	rk_mem_put(of);

@@ -317,6 +317,7 @@ st_dir_close(struct st_dir *d)
 			rk_assert(rk_of(n, struct st_entry, node)->log == NULL);
 			st_resume_free(d, &rk_of(n, struct st_entry, node)->resume);
 			rk_mem_put(rk_of(n, struct st_entry, node)->listed.at);
+			st_epochs_free(&rk_of(n, struct st_entry, node)->epochs);
 			rk_mem_put(rk_of(n, struct st_entry, node)->tail);
 			rk_mem_put(rk_of(n, struct st_entry, node));
 		}

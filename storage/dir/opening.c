@@ -40,7 +40,8 @@ prefetch_log(void *arg)
 
 	if (e == NULL)
 		return;
-	prefetch_file(p, -1, ST_FILE_LEADER_EPOCHS, 0, RK_BLOCK);
+	if (!e->has_epochs)
+		prefetch_file(p, -1, ST_FILE_LEADER_EPOCHS, 0, RK_BLOCK);
 	prefetch_file(p, -1, ST_FILE_TOPIC_ID, 0, RK_BLOCK);
 	if (e->resume == NULL) {
 		prefetch_file(p, 0, ST_FILE_SEGMENT, 0, e->recovery <= 0 ? p->bytes : ST_CYCLE_BYTES / ST_CYCLE_LOGS);

@@ -47,21 +47,14 @@ replace_point(struct st_log *l, struct st_resume_point **fresh)
 	l->dir->resume.changed = true;
 }
 
-/* A new leader epoch keeps the recovery point below the resume point for one more round. If a full disk keeps it there,
- * the point is dropped. */
-bool
+void
 st_resume_round_over(struct st_log *l)
 {
 	struct st_resume_log *x = &l->hot->resume;
 
 	if (x->next != NULL && st_resume_place(x->next).end <= st_log_recovery_point(l))
 		replace_point(l, &x->next);
-	if (x->next != NULL && l->again && l->hot->folder_dirty && !l->hot->epochs_dirty) {
-		RK_RARE("resume: a point waits for the leader epoch checkpoint");
-		return false;
-	}
 	st_resume_free(l->dir, &x->next);
-	return true;
 }
 
 /* The log's snapshot has its producers, so the point stays small while the log is cold. An index that was rebuilt for a

@@ -75,7 +75,7 @@ struct st_resume_dir {
 
 /* --- resume.c */
 void st_resume_round_begins(struct st_log *); /* before the checkpoint's round collects its files */
-bool st_resume_round_over(struct st_log *);   /* it went well. False: call again after the round that follows */
+void st_resume_round_over(struct st_log *);   /* it went well */
 void st_resume_settled(struct st_log *);      /* the log's files are complete and synced */
 /* Drops the entry's points that lie beyond offset. */
 void st_resume_cut(struct st_dir *, struct st_entry *, int64_t offset);

@@ -268,8 +268,6 @@ check_at(struct st_log *l, const struct st_segment *s, uint32_t pos)
 static bool
 start(struct st_log *l, struct st_segment *s, struct st_checked from, uint32_t bytes, bool located)
 {
-	const struct st_hot *h = l->hot;
-
 	if (check_at(l, s, from.end) != NULL)
 		return true;
 	if (st_log_env(l)->world->file_pin(s->log) != RK_OK) /* rk_file_pin would end the write buffers */
@@ -280,8 +278,7 @@ start(struct st_log *l, struct st_segment *s, struct st_checked from, uint32_t b
 	c->in_job = true;
 	c->began_ms = rk_now(st_log_env(l));
 	c->readable = file_bytes(s);
-	for (uint32_t i = 0; i < h->epochs.count; i++)
-		st_epochs_begin(&c->epochs, h->epochs.at[i].epoch, h->epochs.at[i].start);
+	st_epochs_copy(&c->epochs, &l->hot->epochs);
 	c->order.epochs = &c->epochs;
 	c->bring = (struct st_bring){ .log = l, .offset = -1, .again = on_checked, .drop = on_dropped };
 	rk_list_init(&c->bring.in);

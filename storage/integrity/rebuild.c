@@ -124,7 +124,7 @@ enum rk_err
 st_rebuild_finish(struct st_log *l)
 {
 	rk_assert(l->hot->rebuilt && l->hot->count == 1 && st_log_active(l)->base == l->end);
-	enum rk_err err = st_log_start_kept(l) < l->start ? st_log_save(l) : RK_OK;
+	enum rk_err err = st_log_save(l);
 
 	l->hot->rebuilt = false;
 	return err == RK_OK ? st_rebuild_remove_marker(l, l->hot->rebuilt_start, l->end) : err;

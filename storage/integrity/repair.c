@@ -8,7 +8,7 @@
 #include "storage/integrity/aside.h"
 #include "storage/log/log_in.h"
 
-enum { BATCH_READ_MAX = 128 << 20 };
+enum { EPOCH_POS = 12, BATCH_READ_MAX = 128 << 20 };
 
 static bool
 is_compacted(const struct st_log *l)
@@ -26,19 +26,6 @@ same_epochs(const struct st_log *l, const struct st_patch *patch)
 			return false;
 	}
 	return true;
-}
-
-/* If both replicas have a batch with the same epoch and the checkpoint differs, the checkpoint is the damaged part. */
-static enum rk_err
-confirm_epochs(struct st_log *l, const struct st_patch *patch)
-{
-	for (uint32_t at = 0; at < patch->len; at += (uint32_t)kp_batch_bytes(patch->batches + at)) {
-		int64_t last = kp_batch_last(patch->batches + at);
-		int32_t epoch = kp_batch_epoch(patch->batches + at);
-		if (st_epochs_at(&l->hot->epochs, last) != epoch)
-			return st_log_confirm_epoch(l, last + 1, epoch, epoch);
-	}
-	return RK_OK;
 }
 
 /* The offset after the patch if it has no holes; otherwise -1. */
@@ -227,8 +214,6 @@ st_log_repair(struct st_log *l, const struct st_damage *wanted, struct st_patch 
 		return err;
 	if (patch.complete && patch.len > d->len)
 		select_batch(s, d, &patch);
-	if ((err = confirm_epochs(l, &patch)) != RK_OK)
-		return err;
 	if (!fits(l, s, d, &patch))
 		return RK_INVALID_RECORD;
 	if (!d->set_aside && d->fault != ST_UNREADABLE && (err = st_aside_copy(l, s, d->pos, d->pos + d->len, path)) != RK_OK)
@@ -257,28 +242,25 @@ st_log_repair(struct st_log *l, const struct st_damage *wanted, struct st_patch 
 }
 
 enum rk_err
-st_log_repair_checkpoint(struct st_log *l, const struct st_damage *wanted, int32_t max_epoch)
+st_log_repair_epoch(struct st_log *l, const struct st_damage *wanted)
 {
 	struct st_damage *d;
 	struct st_segment *s;
-	enum rk_err err = wanted->len > BATCH_READ_MAX ? RK_NOT_FOUND : open_range(l, wanted, &d, &s);
+	enum rk_err err = wanted->fault != ST_BAD_EPOCH || wanted->len > BATCH_READ_MAX ? RK_NOT_FOUND
+	    : open_range(l, wanted, &d, &s);
 
 	if (err != RK_OK)
 		return err;
 	uint8_t *batch = rk_mem_get(d->len);
+	int32_t epoch = st_epochs_at(&l->hot->epochs, d->end_offset - 1);
 	err = rk_file_read(s->log, d->pos, batch, d->len);
-	if (err == RK_OK && (kp_batch_check(batch, d->len) != RK_OK || kp_batch_bytes(batch) != d->len
-	    || kp_batch_base(batch) < d->first_offset || kp_batch_last(batch) >= d->end_offset
-	    || kp_batch_epoch(batch) > max_epoch))
+	if (err == RK_OK && (epoch < 0 || kp_batch_check(batch, d->len) != RK_OK || kp_batch_bytes(batch) != d->len
+	    || kp_batch_base(batch) < d->first_offset || kp_batch_last(batch) != d->end_offset - 1))
 		err = RK_NOT_FOUND;
-	const struct st_patch own = { .batches = batch, .len = d->len };
-	if (err == RK_OK && (err = confirm_epochs(l, &own)) == RK_OK && !same_epochs(l, &own))
-		err = RK_NOT_FOUND;
+	if (err == RK_OK) {
+		rk_put32(batch + EPOCH_POS, (uint32_t)epoch);
+		err = st_log_repair(l, wanted, (struct st_patch){ .batches = batch, .len = d->len, .complete = true });
+	}
 	rk_mem_put(batch);
-	if (err != RK_OK)
-		return err;
-	s->rebuilt = false;
-	st_damage_cancel_scrub(l, wanted->segment, wanted->segment);
-	st_damage_clear(l, wanted->segment, wanted->pos, wanted->pos + wanted->len);
-	return RK_OK;
+	return err;
 }

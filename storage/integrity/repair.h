@@ -16,7 +16,7 @@ struct st_patch {
  * that range. RK_INVALID_RECORD: the batches cannot replace it, because the other replica has other leader epochs there
  * or is compacted differently. */
 rk_must_use enum rk_err st_log_repair(struct st_log *, const struct st_damage *, struct st_patch);
-/* If the range is one intact batch whose epoch is at most max_epoch, this rebuilds the leader epoch
- * checkpoint to agree with it. Otherwise RK_NOT_FOUND. The range must be a copy, not the log's own entry. */
-rk_must_use enum rk_err st_log_repair_checkpoint(struct st_log *, const struct st_damage *, int32_t max_epoch);
+/* The same without another replica, for one batch whose only fault is its leader epoch, which the manifest has.
+ * Otherwise RK_NOT_FOUND. The range must be a copy, not the log's own entry. */
+rk_must_use enum rk_err st_log_repair_epoch(struct st_log *, const struct st_damage *);
 #endif

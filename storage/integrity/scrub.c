@@ -19,7 +19,6 @@ struct st_scrub {
 	int64_t stop_offset;
 	uint32_t step_pos;       /* the step began here, or with a damaged range that begins here */
 	struct st_damage damage; /* fault ST_SOUND: none; len 0: its end is not found yet */
-	bool epochs_from_file;
 	bool at_end;
 	rk_done *done;
 	void *arg;
@@ -146,15 +145,6 @@ choose_segment(struct st_log *l, int64_t offset, bool suspicion)
 	return g->bytes > 0 && (g != st_log_active(l) || suspicion || l->synced == l->end) ? g : NULL;
 }
 
-static void
-copy_epochs(struct st_scrub *s, const struct st_hot *h)
-{
-	s->epochs.count = 0;
-	for (uint32_t i = 0; i < h->epochs.count; i++)
-		st_epochs_begin(&s->epochs, h->epochs.at[i].epoch, h->epochs.at[i].start);
-	s->epochs_from_file = h->epochs_trusted > 0;
-}
-
 static struct st_scrub *
 begin(struct st_log *l, int64_t offset, bool suspicion)
 {
@@ -179,7 +169,7 @@ begin(struct st_log *l, int64_t offset, bool suspicion)
 	s->env = st_log_env(l);
 	s->stop_offset = suspicion ? offset + 1 : INT64_MAX;
 	s->step_pos = pos;
-	copy_epochs(s, l->hot);
+	st_epochs_copy(&s->epochs, &l->hot->epochs);
 	st_scan_begin_job(&s->scan, file, g, pos, STEP_BYTES);
 	s->scan.order = st_segment_order(l, g, next);
 	s->scan.order.epochs = &s->epochs;
@@ -229,20 +219,6 @@ report(const struct st_log *l, const struct st_damage *d)
 	    st_log_path(l, path), d->segment, d->pos, d->len, d->first_offset, d->end_offset - 1, st_fault_text(d->fault));
 }
 
-/* The job sees one segment, but the adjacent one may show that the checkpoint is wrong instead of the batch. */
-static void
-retry_with_rebuilt_epochs(struct st_scrub *s, struct st_log *l)
-{
-	if (!s->epochs_from_file || st_log_broken(l) || !st_log_neighbor_shares_epoch(l, s->damage.first_offset)
-	    || st_log_check_epochs(l, s->damage.first_offset, NULL) != RK_OK || l->hot->epochs_trusted > 0)
-		return;
-	copy_epochs(s, l->hot);
-	s->scan.pos = s->damage.pos;
-	s->scan.order.next = s->damage.first_offset;
-	s->scan.order.epoch = -1;
-	s->damage = (struct st_damage){ .fault = ST_SOUND };
-}
-
 struct st_scrub_result
 st_scrub_collect(struct st_scrub *s)
 {
@@ -251,8 +227,6 @@ st_scrub_collect(struct st_scrub *s)
 
 	if (l == NULL)
 		return result;
-	if (s->damage.fault == ST_BAD_EPOCH)
-		retry_with_rebuilt_epochs(s, l);
 	uint32_t sound_end = s->damage.fault != ST_SOUND ? s->damage.pos : s->scan.pos;
 	st_damage_clear(l, s->head.segment, s->step_pos, sound_end);
 	s->step_pos = sound_end;

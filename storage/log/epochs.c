@@ -2,12 +2,22 @@
 #include "storage/log/epochs.h"
 #include "storage/text.h"
 #include "base/mem.h"
+#include "protocol/batch.h"
 
 void
 st_epochs_free(struct st_epochs *e)
 {
 	rk_mem_put(e->at);
 	*e = (struct st_epochs){0};
+}
+
+void
+st_epochs_copy(struct st_epochs *to, const struct st_epochs *from)
+{
+	if (from->count > to->cap)
+		to->at = rk_mem_grow(to->at, (to->cap = from->count) * sizeof *to->at);
+	for (to->count = 0; to->count < from->count; to->count++)
+		to->at[to->count] = from->at[to->count];
 }
 
 int32_t
@@ -27,7 +37,7 @@ st_epochs_begin(struct st_epochs *e, int32_t epoch, int64_t start)
 	       && (e->at[e->count - 1].epoch >= epoch || e->at[e->count - 1].start >= start))
 		e->count--;
 	struct kp_epoch *to = rk_mem_room((void **)&e->at, e->count, &e->cap, sizeof *to);
-	*to = (struct kp_epoch){epoch, start};
+	*to = (struct kp_epoch){epoch, start, 0};
 	e->count++;
 	rk_assert(e->count == 1 || (to[-1].epoch < epoch && to[-1].start < start));
 	return true;
@@ -56,6 +66,25 @@ st_epochs_at(const struct st_epochs *e, int64_t offset)
 	uint32_t n = below(e, offset);
 
 	return n == 0 ? -1 : e->at[n - 1].epoch;
+}
+
+uint32_t
+st_epoch_id(const uint8_t *batch)
+{
+	return rk_crc32c(kp_batch_crc(batch), batch, sizeof(int64_t));
+}
+
+bool
+st_epochs_refute(const struct st_epochs *e, const uint8_t *batch)
+{
+	uint32_t n = below(e, kp_batch_base(batch));
+
+	if (n == 0) /* the first entry may have moved with the log start */
+		return false;
+	if (e->at[n - 1].id == st_epoch_id(batch))
+		return kp_batch_epoch(batch) != e->at[n - 1].epoch;
+	return n < e->count && e->at[n].id != 0 && e->at[n].start - 1 == kp_batch_last(batch)
+	    && kp_batch_epoch(batch) == e->at[n].epoch;
 }
 
 void

@@ -1,7 +1,7 @@
-/* epochs.h - which leader epoch began at which offset: the leader-epoch-checkpoint of a log.
+/* epochs.h - which leader epoch began at which offset. The manifest has them for each log.
  *
  * A plain row of (epoch, start), both ascending strictly. An epoch ends where the next one starts, the last
- * one at the log's end. The text is Kafka's: "0\n<count>\n<epoch> <start>\n"... */
+ * one at the log's end. The text is Kafka's leader-epoch-checkpoint: "0\n<count>\n<epoch> <start>\n"... */
 #ifndef ST_EPOCHS_H
 #define ST_EPOCHS_H
 #include "base/arena.h"
@@ -20,11 +20,17 @@ st_epochs_history(const struct st_epochs *e, int64_t start, int64_t end)
 }
 
 void st_epochs_free(struct st_epochs *);
+void st_epochs_copy(struct st_epochs *to, const struct st_epochs *from);
 int32_t st_epochs_last(const struct st_epochs *); /* -1: none */
 /* Notes that epoch begins at start. Later or larger ones that contradict it go away, as in Kafka. False
  * when it was known with that start or an earlier one: nothing changed. */
 bool st_epochs_begin(struct st_epochs *, int32_t epoch, int64_t start);
 int32_t st_epochs_at(const struct st_epochs *, int64_t offset); /* the epoch of an offset; -1: unknown */
+/* The ID of the epoch that begins with this batch: a digest of its offset and CRC. Every replica that has appended the
+ * batch derives the same one, whichever software leads. */
+uint32_t st_epoch_id(const uint8_t *batch);
+/* True if the batch's epoch would move the beginning of an epoch that has an ID, and so is known exactly. */
+bool st_epochs_refute(const struct st_epochs *, const uint8_t *batch);
 /* The largest epoch not above asked, and its end when the log ends at log_end. If there is none: -1, and the start
  * of the first epoch or -1. */
 void st_epochs_end(const struct st_epochs *, int32_t asked, int64_t log_end, int32_t *epoch, int64_t *end);

@@ -191,11 +191,11 @@ st_log_close(struct st_log *l)
 	if (l->hot != NULL && !st_log_broken(l)) {
 		if (!l->hot->settled && !l->hot->settling)
 			err = st_log_settle(l);
-		if (err == RK_OK && (!l->hot->settled || l->hot->epochs_safe != INT64_MAX))
+		if (err == RK_OK && (!l->hot->settled || l->hot->epochs_dirty))
 			err = st_log_sync_wait(l);
+		if (err == RK_OK && l->hot->epochs_dirty) /* Kafka would believe the outdated file */
+			err = RK_NO_SPACE;
 	}
-	if (err == RK_OK && !st_log_broken(l) && st_log_recovery_point(l) < l->end)
-		err = RK_NO_SPACE; /* its epochs could not be written: not a clean end */
 	if (!st_log_broken(l) && err == RK_OK) {
 		if (l->hot != NULL)
 			st_resume_settled(l);

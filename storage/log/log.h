@@ -213,21 +213,21 @@ rk_must_use enum rk_err st_log_seek(struct st_log *, int64_t ms, int64_t limit, 
     st_found *, void *arg, struct st_seek **);
 void st_seek_forget(struct st_seek *);
 
-/* --- leader epochs (leader-epoch-checkpoint) */
-/* Notes that epoch begins at the end of the log. Kept in memory until the first append under it writes
- * the checkpoint: an epoch without a record needs no file. */
+/* --- leader epochs */
+/* Notes that epoch begins at the end of the log. It is only in memory until it has a record. */
 void st_log_begin_epoch(struct st_log *, int32_t epoch);
 void st_log_abandon_epoch(struct st_log *); /* undoes that, if the epoch has no record */
 enum { ST_EPOCH_UNREAD = -2 };
 int32_t st_log_last_epoch(struct st_log *); /* -1: none; ST_EPOCH_UNREAD: its files cannot be read, now or ever */
 int32_t st_log_record_epoch(struct st_log *); /* the same, without an epoch that has no record */
+int32_t st_log_checked_epoch(struct st_log *); /* st_log_last_epoch, but loads a log that is not in the manifest yet */
 int32_t st_log_epoch_at(struct st_log *, int64_t offset);      /* -1: unknown */
+uint32_t st_log_epoch_id(const struct st_log *, int32_t epoch); /* as in protocol/history.h; reads no file */
 /* The largest epoch not above the asked one and where it ends (the next one's start, or the log end);
  * when there is none, -1 and the start of the first epoch or -1. RK_KAFKA_STORAGE_ERROR: its files cannot be read. */
 rk_must_use enum rk_err st_log_epoch_end(struct st_log *, int32_t asked, int32_t *epoch, int64_t *end);
-/* The caller has evidence that the batch that ends at end has an epoch from min to max. If that batch agrees and the
- * checkpoint does not, the checkpoint is rebuilt. Blocks on I/O. After an error, the checkpoint may still be wrong. */
-rk_must_use enum rk_err st_log_confirm_epoch(struct st_log *, int64_t end, int32_t min, int32_t max);
+/* Reads the local batch with this offset, which may lie below the log start. False also if that fails. */
+bool st_log_batch_has_epoch(struct st_log *, int64_t offset, int32_t epoch);
 
 /* --- idempotent and transactional producers of this log */
 struct st_producers *st_log_producers(struct st_log *); /* loads a cold log's; NULL: its files cannot be read */

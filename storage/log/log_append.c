@@ -62,12 +62,9 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		rk_assert(n <= len - at && kp_batch_base(b) >= l->end);
 		recent(l, s, b, s->bytes, n);
 		st_segment_note(l, s, b, s->bytes, n);
-		int32_t last_epoch = st_epochs_last(&l->hot->epochs);
-		if (kp_history_promoted(last_epoch, kp_batch_epoch(b)))
+		if (kp_history_promoted(st_epochs_last(&l->hot->epochs), kp_batch_epoch(b)))
 			st_producers_forget_idle(l->hot->producers);
-		/* No batch could confirm the last epoch of a log whose records were all deleted. */
-		if (kp_batch_epoch(b) > last_epoch || (kp_batch_epoch(b) < last_epoch && l->end == l->start))
-			st_log_note_epoch(l, kp_batch_epoch(b), kp_batch_base(b));
+		st_log_note_epoch(l, b);
 		s->bytes += n;
 		l->end = kp_batch_last(b) + 1;
 		enum rk_err e = st_log_note_producer(l, l->hot->count - 1, b, n, true);
@@ -280,6 +277,8 @@ st_log_append(struct st_log *l, uint8_t *batches, uint32_t len, int32_t leader_e
 		}
 		at += (uint32_t)n;
 	}
+	if (leader_epoch < l->last_epoch) /* a Kafka controller has not raised it after a rollback */
+		l->begun = leader_epoch;
 	err = append(l, batches, len, now_ms);
 	rk_assert(err != RK_OK || l->end == out->last + 1);
 	return err;

@@ -25,11 +25,8 @@ reload_producers(struct st_log *l)
 static enum rk_err
 prepare(struct st_log *l, int64_t offset)
 {
-	if (l->entry->recovery > offset) {
-		l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
-		l->hot->epochs_dirty = true;
+	if (l->entry->recovery > offset)
 		st_log_unsettle(l);
-	}
 	st_dir_lower(l->dir, l->entry, offset);
 	st_account_cut(l, offset);
 	st_log_cut_begins(l);
@@ -37,6 +34,17 @@ prepare(struct st_log *l, int64_t offset)
 	if (err != RK_OK)
 		st_log_cut_ends(l);
 	return err;
+}
+
+/* The epochs from offset on are retracted before the next append. */
+static void
+cut_epochs(struct st_log *l, int64_t offset)
+{
+	st_epochs_cut_end(&l->hot->epochs, offset);
+	l->hot->epochs_dirty = true;
+	l->last_epoch = st_epochs_last(&l->hot->epochs);
+	st_account_epochs(l, true);
+	l->retracts = l->dir->manifest->retracts;
 }
 
 /* The log ends at offset from now on, as far as anybody can see. */
@@ -54,6 +62,7 @@ lower(struct st_log *l, int64_t offset)
 	l->cached_end = rk_min(l->cached_end, offset);
 	l->start = rk_min(l->start, offset);
 	st_account_cut(l, offset);
+	cut_epochs(l, offset);
 	st_log_lower_points(l);
 	l->begun = -1;
 	st_log_unsettle(l);
@@ -97,8 +106,6 @@ finish(struct st_log *l, enum rk_err err)
 	if (err == RK_OK)
 		err = reload_producers(l);
 	if (err == RK_OK)
-		err = st_log_save_epochs(l, l->end);
-	if (err == RK_OK)
 		err = st_log_sync_wait(l);
 	if (err != RK_OK) {
 		st_log_break(l, "the log could not be truncated", err);
@@ -120,8 +127,6 @@ cut_at(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset, enum rk_err 
 		err = lowered;
 	if (err == RK_OK)
 		err = cut_row(l, at, pos, offset);
-	st_epochs_cut_end(&l->hot->epochs, offset);
-	l->last_epoch = st_epochs_last(&l->hot->epochs);
 	rk_assert(l->end == offset);
 	return finish(l, err);
 }
@@ -239,33 +244,14 @@ st_log_may_have_marker(struct st_log *l, int64_t offset, bool *found)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
-/* Of a log without segments. On a full disk, the checkpoint cannot be rewritten, and is removed. */
-static enum rk_err
-forget_epochs(struct st_log *l)
-{
-	char path[PATH_MAX];
-	enum rk_err err = st_log_save_epochs(l, l->end);
-
-	if (err != RK_OK || !l->hot->epochs_dirty)
-		return err;
-	if (st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
-		err = st_dir_unlink(l->dir, path);
-	/* Sync kept: old epochs must not return with the new segment. No crash test restarts a tiered log on a full disk. */
-	return err == RK_OK || err == RK_NOT_FOUND ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
-}
-
 /* The first segment does not tell where a tiered log starts. If a crash kept the new segment and the old start, the
- * offsets between them would pass for a remote range. So the start is saved while the log has no segment. If a full
- * disk postpones that, the range at least has no epochs, and a follower discards it. */
+ * offsets between them would pass for a remote range. So the start is saved while the log has no segment. */
 static enum rk_err
 save_new_start(struct st_log *l)
 {
-	if ((!l->rules->tiered && !l->rules->maybe_tiered) || st_log_start_kept(l) == l->start)
-		return RK_OK;
-	enum rk_err err = forget_epochs(l);
-	if (err == RK_OK)
-		err = st_log_save(l);
-	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_OK : err;
+	bool tiered = l->rules->tiered || l->rules->maybe_tiered;
+
+	return tiered && st_log_start_kept(l) != l->start ? st_log_save(l) : RK_OK;
 }
 
 /* Gives a log without segments its first one. */
@@ -274,7 +260,6 @@ begin_anew(struct st_log *l, int64_t offset, enum rk_err err)
 {
 	l->end = offset;
 	st_durable_open(l, offset, offset);
-	l->last_epoch = st_epochs_last(&l->hot->epochs);
 	if (err == RK_OK)
 		err = st_with_reserve(l->dir, st_log_grow(l, offset));
 	if (err != RK_OK && l->hot->count == 0) {
@@ -305,9 +290,8 @@ replace_segments(struct st_log *l, const struct st_rebuild *b, int64_t lowest)
 	if (err == RK_OK)
 		err = st_rebuild_install(l, b->end);
 	l->start = b->start;
-	l->hot->epochs.count = 0;
-	for (uint32_t i = 0; i < b->epochs->count; i++)
-		st_epochs_begin(&l->hot->epochs, b->epochs->at[i].epoch, b->epochs->at[i].start);
+	st_epochs_copy(&l->hot->epochs, b->epochs);
+	cut_epochs(l, INT64_MAX);
 	l->incomplete |= err != RK_OK && l->hot->count > 0; /* the old segments do not have these offsets */
 	if ((err = begin_anew(l, b->end, err)) == RK_OK && (err = st_rebuild_finish(l)) != RK_OK)
 		st_log_break(l, "the log could not be rebuilt", err);
@@ -351,7 +335,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	while (err == RK_OK && l->hot->count > 0)
 		err = drop_last(l);
 	l->start = offset;
-	l->hot->epochs.count = 0;
+	cut_epochs(l, 0);
 	return begin_anew(l, offset, err == RK_OK ? save_new_start(l) : err);
 }
 
@@ -364,9 +348,7 @@ st_log_set_start(struct st_log *l, int64_t offset)
 	if (offset <= l->start)
 		return RK_OK;
 	l->start = offset;
-	/* The file follows with the next change or truncation; when it is read, it is cut to the
-	 * start. */
-	if (l->hot != NULL)
+	if (l->hot != NULL) /* otherwise its load does that */
 		st_epochs_cut_start(&l->hot->epochs, offset);
 	rk_assert(l->start <= l->end);
 	return RK_OK;

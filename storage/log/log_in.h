@@ -4,9 +4,9 @@
  * without a sync; so is every later segment. st_log_sync's round then syncs, at once and side by side:
  * every segment file written since the last round; of a rolled segment also its indexes and the producer
  * snapshot behind it; the aborted-transaction index when it has a new line; the folder when a name in it
- * is new; the directory when the folder is new; and the text of a new epoch checkpoint, which is renamed
- * into place when all of them are done. Only then the stable end moves. So below st_log_stable hold: the
- * bytes, the names that lead to them, and, below the recovery point, the epochs as well.
+ * is new; the directory when the folder is new; and leader-epoch-checkpoint if the epochs
+ * have changed. Only then the stable end moves. So below st_log_stable hold the bytes, and the names that lead
+ * to them.
  *
  * Short appends are durable sooner than that, through the directory's journal. The files' own rounds then follow with
  * the checkpoint, and recovery points and compaction go by those. See storage/commit.
@@ -56,7 +56,10 @@ struct st_entry {
 	bool truncating;                 /* records were cut off, and that may not be durable */
 	bool preallocated;               /* the last segment may end in zeros, whatever the config is by then */
 	bool elsewhere;                  /* inventory.h */
+	bool has_epochs;                 /* false until the log's first load, which takes them from Kafka's file */
+	bool epochs_changed;             /* the next edit has them */
 	struct st_listing listed;
+	struct st_epochs epochs;         /* complete below the recovery point */
 
 	struct rk_node node;
 	struct rk_list changed;          /* in the manifest's entries */
@@ -145,8 +148,6 @@ struct st_sync {
 	int64_t target;                  /* the stable end when all went well */
 	uint32_t left, count;
 	enum rk_err err;
-	bool epochs;                     /* carries the epoch checkpoint's text */
-	bool named;                      /* carries the folder with the checkpoint's new name */
 	bool settles;                    /* carries all that a close would write */
 	enum st_round kind;
 	struct st_waiter listing;        /* it has made a new folder or segment durable, which the manifest must list */
@@ -170,8 +171,7 @@ struct st_hot {
 	bool rebuilt;                    /* the folder has the marker of storage/integrity/rebuild.h */
 	bool cutting;                    /* a truncation is in progress, or recovery finds that one may have been */
 	bool damaged_end;                /* st_log_check_end has to look */
-	bool epochs_dirty;               /* the checkpoint's text is behind */
-	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
+	bool epochs_dirty;               /* leader-epoch-checkpoint is behind */
 	bool ours;                       /* a companion of a snapshot was seen */
 	bool all_known;                  /* the producers' table was loaded with all five batches of each */
 	bool settled;                    /* nothing to write at close: indexes and snapshot are there, synced */
@@ -181,10 +181,6 @@ struct st_hot {
 	int64_t rebuilt_start;           /* in the name of a rebuild's marker */
 	int64_t listed_below;            /* the manifest has all that there is to say about the segments below */
 	int64_t aborted_end;             /* the offset after the latest marker that was written to a .txnindex */
-	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
-	int64_t epochs_trusted;          /* from this offset on, the epochs come from the batches and not from the file */
-	int64_t epochs_checked;          /* the offset of the latest st_log_check_epochs that passed; -1: none */
-	int64_t doubted_base, doubted_end; /* the latest batch that alone disagreed with the file, at an epoch's end */
 	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
 	uint64_t since_snapshot;         /* bytes appended since the last one */
 	int64_t unsynced_ms;             /* time of the oldest append not asked to be stable; -1: none */
@@ -243,7 +239,7 @@ struct st_log {
 	struct st_copies *copies;        /* NULL: it has no tag */
 	struct st_counted *counted;      /* NULL: it has had neither producers loaded nor a second segment */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
-	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */
+	int32_t last_epoch;              /* of the last record; ST_EPOCH_UNREAD: not looked yet (cold) */
 	struct rk_uuid topic_id;
 	void (*on_stable)(void *, struct st_log *);
 	void *on_stable_arg;
@@ -336,16 +332,6 @@ struct st_bases st_entry_bases(const struct st_dir *, const struct st_entry *);
 
 /* --- folder.c */
 rk_must_use enum rk_err st_folder_topic_id(struct st_dir *, const char *folder_path, struct rk_uuid *); /* zero: none */
-
-/* --- epochs_check.c */
-struct st_epoch_claim { /* as for st_log_confirm_epoch */
-	int32_t min, max;
-};
-/* Compares the epochs with the batches on both sides of offset, and rebuilds them if they are wrong. The claim is
- * about the batch that ends there, or NULL. Blocks on I/O. After an error, the epochs may still be wrong. */
-rk_must_use enum rk_err st_log_check_epochs(struct st_log *, int64_t offset, const struct st_epoch_claim *);
-/* Whether the first batch that ends above the offset has the epoch of an adjacent one, in any segment. */
-bool st_log_neighbor_shares_epoch(struct st_log *, int64_t offset);
 
 /* --- failure.c */
 /* No more writes: says why, once, and tells the watcher from the next round on. */
@@ -465,10 +451,6 @@ rk_must_use enum rk_err st_log_cut_excess(struct st_log *);
 void st_log_unfill(struct st_log *);
 
 /* --- log_state.c: epochs and producers on disk */
-rk_must_use enum rk_err st_log_load_epochs(struct st_log *, struct st_epochs *);
-/* Durable; waits. A full disk only puts it off: the recovery point then stays at or below below, from where a start
- * after a crash makes them anew. */
-rk_must_use enum rk_err st_log_save_epochs(struct st_log *, int64_t below);
 /* Writes <end>.snapshot (and .batches), unsynced: a torn one is found out by its CRC. Keeps those of segment
  * bases and the last two. */
 rk_must_use enum rk_err st_log_snapshot(struct st_log *);
@@ -492,8 +474,7 @@ enum rk_err st_log_remove_snapshot(struct st_log *, int64_t offset); /* RK_OK al
 rk_must_use enum rk_err st_log_drop_snapshots(struct st_log *); /* all */
 /* The producer snapshot at a segment's base offset. A missing or damaged one is rebuilt, which blocks on I/O. */
 rk_must_use enum rk_err st_log_snapshot_at(struct st_log *, int64_t offset, struct rk_arena *, struct rk_str *);
-/* An epoch of a batch at offset; a new one makes the checkpoint dirty. */
-void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);
+void st_log_note_epoch(struct st_log *, const uint8_t *batch); /* before the log's end passes the batch */
 
 /* One log between the steps of its recovery (opening.c). */
 struct st_recovery {

@@ -28,7 +28,7 @@ int64_t
 st_log_recovery_point(const struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	return l->hot == NULL ? l->synced : rk_min(l->synced, l->hot->epochs_safe);
+	return l->synced;
 }
 
 int64_t

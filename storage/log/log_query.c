@@ -24,27 +24,30 @@ st_log_last_epoch(struct st_log *l)
 int32_t
 st_log_record_epoch(struct st_log *l)
 {
-	struct st_epochs e = {0};
-
 	rk_assert(l->magic == ST_LOG_MAGIC);
 	if (l->last_epoch != ST_EPOCH_UNREAD)
 		return l->last_epoch;
-	if (l->hot != NULL) {
-		l->last_epoch = st_epochs_last(&l->hot->epochs);
-		return l->last_epoch;
-	}
-	/* A cold log stays cold: its one small file says it. That may be wrong, so a follower confirms it before any
-	 * truncation, and before it fetches with records that may have diverged. */
-	enum rk_err err = st_log_load_epochs(l, &e);
-	if (err == RK_OK || err == RK_NOT_FOUND) {
-		st_epochs_cut_end(&e, l->end);
-		if (e.count > 0 || l->start == l->end)
-			l->last_epoch = st_epochs_last(&e);
-	}
-	st_epochs_free(&e);
-	if (l->last_epoch == ST_EPOCH_UNREAD && st_log_warm(l) == RK_OK)
+	/* A cold log stays cold, unless Kafka's file would decide about records that may have diverged. */
+	int32_t epoch = st_entry_epoch_at(l->dir, l->entry, l->end - 1);
+	if (l->hot == NULL && (l->start == l->end || (epoch >= 0 && (l->entry->has_epochs || l->entry->high >= l->end))))
+		l->last_epoch = epoch;
+	else if (st_log_warm(l) == RK_OK)
 		l->last_epoch = st_epochs_last(&l->hot->epochs);
 	return l->last_epoch;
+}
+
+int32_t
+st_log_checked_epoch(struct st_log *l)
+{
+	return l->entry->has_epochs || st_log_warm(l) == RK_OK ? st_log_last_epoch(l) : ST_EPOCH_UNREAD;
+}
+
+uint32_t
+st_log_epoch_id(const struct st_log *l, int32_t epoch)
+{
+	struct kp_tip tip = kp_history_epoch_end(st_epochs_history(&l->entry->epochs, 0, l->end), epoch);
+
+	return tip.epoch == epoch ? tip.id : 0;
 }
 
 int32_t
@@ -64,26 +67,28 @@ st_log_epoch_end(struct st_log *l, int32_t asked, int32_t *epoch, int64_t *end)
 
 	*epoch = -1;
 	*end = -1;
-	/* A later epoch than the checkpoint's last may mean that the checkpoint is outdated. */
-	if (last >= 0 && (asked == last || (asked > last && l->begun >= 0))) {
+	if (last >= 0 && (asked == last || (asked > last && (l->begun >= 0 || l->entry->has_epochs)))) {
 		*epoch = last;
 		*end = l->end;
 	} else if ((err = st_log_warm(l)) == RK_OK) {
 		st_epochs_end(&l->hot->epochs, asked, l->end, epoch, end);
-		err = st_log_check_epochs(l, *end < 0 ? l->end : *end, NULL);
-		st_epochs_end(&l->hot->epochs, asked, l->end, epoch, end); /* they may have been rebuilt */
 	}
 	rk_assert(*end <= l->end);
 	return err;
 }
 
-enum rk_err
-st_log_confirm_epoch(struct st_log *l, int64_t end, int32_t min, int32_t max)
+bool
+st_log_batch_has_epoch(struct st_log *l, int64_t offset, int32_t epoch)
 {
-	if (end <= l->start || end > l->end)
-		return RK_OK;
-	enum rk_err err = st_log_warm(l);
-	return err == RK_OK ? st_log_check_epochs(l, end, &(struct st_epoch_claim){ min, max }) : err;
+	uint8_t head[KP_BATCH_HEAD];
+	uint32_t pos, len;
+
+	if (epoch < 0 || st_log_warm(l) != RK_OK)
+		return false;
+	struct st_segment *s = &l->hot->seg[st_log_floor(l, offset)];
+	return st_segment_find(l, s, offset, &pos, &len) == RK_OK && st_segment_open(l, s, false) == RK_OK
+	    && rk_file_read(s->log, pos, head, sizeof head) == RK_OK && kp_batch_base(head) <= offset
+	    && kp_batch_epoch(head) == epoch;
 }
 
 struct st_producers *

@@ -1,10 +1,8 @@
 /* log_state.c - what a log knows besides its records: leader epochs, producers; in memory and on
  * disk.
  *
- * Both can be made anew from the records. The epoch checkpoint is replaced when an epoch's first
- * record is appended: its new text is written beside, synced in the next round, renamed, and the
- * folder synced in the round after; until then the recovery point stays below the epoch's start, so
- * that a start after a crash reads its batches again. Producer snapshots are not synced at all: one
+ * Both can be made anew from the records. The epochs are stored in the manifest, and leader-epoch-checkpoint is an
+ * output for Kafka, which the next round of sync overwrites. Producer snapshots are not synced at all: one
  * that is torn fails its CRC, and the one before it, with more batches to replay, does as well. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
@@ -14,64 +12,32 @@
 enum { STATE_MAX = 256 << 20, SNAPSHOT_NAME = 29 };
 
 /* --- epochs */
-enum rk_err
-st_log_load_epochs(struct st_log *l, struct st_epochs *e)
+/* Compaction may have changed a batch that has lost records or has a delete horizon. An empty
+ * log cannot tell whether the epoch began earlier. */
+static bool
+begins_epoch_intact(const struct st_log *l, const uint8_t *batch)
 {
-	char path[PATH_MAX];
-	struct rk_arena a;
-	struct rk_str text;
-
-	e->count = 0;
-	if (!st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
-		return RK_KAFKA_STORAGE_ERROR;
-	rk_arena_init(&a, STATE_MAX);
-	enum rk_err err = rk_env_slurp(st_log_env(l), path, &a, &text);
-	if (err == RK_OK) /* a file that was shortened inside its last number would still parse */
-		err = text.len > 0 && text.at[text.len - 1] != '\n' ? RK_CORRUPT_MESSAGE : st_epochs_read(e, text);
-	rk_arena_free(&a);
-	rk_assert(err == RK_OK || e->count == 0);
-	return err;
+	return kp_batch_base(batch) == l->end && (l->end == 0 || (l->start < l->end && l->hot->epochs.count > 0))
+	    && kp_batch_count(batch) > kp_batch_last_delta(batch) && (kp_batch_attr(batch) & KP_ATTR_HORIZON) == 0;
 }
 
-enum rk_err
-st_log_save_epochs(struct st_log *l, int64_t below)
-{
-	char path[PATH_MAX];
-	struct rk_arena a;
-	enum rk_err err = RK_NO_MEMORY;
-
-	rk_assert(l->hot != NULL && below >= 0);
-	rk_arena_init(&a, STATE_MAX);
-	struct rk_str text = st_epochs_write(&l->hot->epochs, &a);
-	if (text.len >= 0 && st_log_file(l, ST_FILE_LEADER_EPOCHS, path))
-		err = rk_env_spill(st_log_env(l), path, text.at, (uint32_t)text.len);
-	rk_arena_free(&a);
-	if (err == RK_NO_SPACE) {
-		l->hot->epochs_dirty = true;
-		l->hot->epochs_safe = rk_min(l->hot->epochs_safe, below);
-		if (l->sync != NULL) /* it shares the temporary file, which is incomplete now */
-			l->sync->epochs = false;
-		return RK_OK;
-	}
-	if (err != RK_OK)
-		return err;
-	l->hot->epochs_dirty = l->hot->epochs_named = false;
-	l->hot->epochs_safe = INT64_MAX;
-	return RK_OK;
-}
-
+/* As in Kafka, a lower epoch replaces the later ones, but only if it is this leader's or their records are deleted. */
 void
-st_log_note_epoch(struct st_log *l, int32_t epoch, int64_t offset)
+st_log_note_epoch(struct st_log *l, const uint8_t *batch)
 {
-	struct st_hot *h = l->hot;
+	struct st_epochs *e = &l->hot->epochs;
+	int32_t epoch = kp_batch_epoch(batch);
 
-	if (epoch < 0 || !st_epochs_begin(&h->epochs, epoch, offset))
+	if (epoch < 0 || (epoch <= st_epochs_last(e) && epoch != l->begun && l->start < l->end))
 		return;
-	h->epochs_dirty = true;
-	h->epochs_safe = rk_min(h->epochs_safe, offset);
+	uint32_t id = begins_epoch_intact(l, batch) ? st_epoch_id(batch) : 0;
+	if (!st_epochs_begin(e, epoch, kp_batch_base(batch)))
+		return;
+	e->at[e->count - 1].id = id;
+	l->hot->epochs_dirty = true;
 	l->last_epoch = epoch;
 	l->begun = -1;
-	rk_assert(st_epochs_last(&h->epochs) == epoch);
+	st_account_epochs(l, false);
 }
 
 /* --- producers */
@@ -297,7 +263,7 @@ read_snapshot(struct st_log *l, int64_t offset)
 	return err;
 }
 
-/* No CRC covers a batch's epoch, so one that is above the checkpoint's last epoch counts as damage, not as a jump. */
+/* No CRC covers a batch's epoch, so one that is above the log's last epoch counts as damage, not as a jump. */
 static bool
 jumps_at(const struct st_log *l, int32_t previous, const uint8_t *batch)
 {
@@ -331,7 +297,7 @@ replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 		enum rk_err err = st_segment_find(l, s, offset, &pos, &len);
 		if (err == RK_NOT_FOUND)
 			continue;
-		/* A lookup also refuses a batch whose epoch differs from the checkpoint. A scan accepts its intact records. */
+		/* A lookup also refuses a batch whose epoch differs from the listed one. A scan accepts its intact records. */
 		bool refused = err == RK_CORRUPT_MESSAGE;
 		if (err == RK_OK || refused)
 			err = st_segment_open(l, s, false);

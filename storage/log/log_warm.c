@@ -9,7 +9,6 @@ st_log_make_hot(struct st_log *l)
 
 	st_commit_enter(l);
 	rk_list_init(&h->checkpoint.in);
-	h->epochs_safe = INT64_MAX;
 	h->unsynced_ms = -1;
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		h->stray[i] = -1;
@@ -79,9 +78,9 @@ st_log_cool(struct st_log *l)
 		return false;
 	if (!h->settled && !h->settling && st_log_settle(l) != RK_OK)
 		return false;
-	if (!h->settled)
+	if (!h->settled || h->epochs_dirty)
 		st_log_sync_files(l);
-	if (!h->settled || l->synced != l->end || h->epochs_safe != INT64_MAX)
+	if (!h->settled || l->synced != l->end || h->epochs_dirty)
 		return false;
 	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
 	st_resume_settled(l);

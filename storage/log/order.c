@@ -18,17 +18,22 @@ offset_in_order(const struct st_order *o, const uint8_t *head, const uint8_t *af
 	return o->cautious ? successor != o->next + count : successor < o->next + count;
 }
 
-/* An epoch that a neighbour shares is accepted even if the checkpoint disagrees, because the checkpoint is derived. */
+/* An epoch that a neighbour shares is accepted even if another one is listed. A list cannot describe epochs that go
+ * back, as they do in a folder that Kafka has used in two clusters. */
 static bool
 epoch_in_order(const struct st_order *o, const uint8_t *head, const uint8_t *after)
 {
 	int32_t epoch = kp_batch_epoch(head), successor = after != NULL ? kp_batch_epoch(after) : o->end_epoch;
 
+	if (o->epochs != NULL && st_epochs_refute(o->epochs, head))
+		return false;
 	if (epoch == -1 || epoch == o->epoch || epoch == successor)
 		return true;
 	int32_t listed = o->epochs == NULL ? -1 : st_epochs_at(o->epochs, kp_batch_last(head));
 	if (listed >= 0)
 		return epoch == listed;
+	if (o->epochs != NULL && o->epochs->count > 0 && successor == o->epochs->at[0].epoch) /* they may go back here */
+		return true;
 	if (epoch < 0 || (o->ascending && epoch < o->epoch))
 		return false;
 	if (successor < rk_max(o->epoch, 0))

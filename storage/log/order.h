@@ -3,9 +3,9 @@
  * The CRC of a batch does not cover its base offset, length and leader epoch, so these are checked against the
  * neighbouring batches. The checks do not depend on cleanup.policy, because any log may have holes: its topic may have
  * been compacted earlier. In a log without holes, a changed base offset always overlaps a neighbour. A change that
- * moves a batch within a hole cannot be detected, nor can a raised epoch in the last batch of a log.
+ * moves a batch within a hole cannot be detected.
  *
- * A batch that continues its predecessor costs three comparisons. The next header is needed only for other batches.
+ * The next header is needed only for a batch that does not continue its predecessor.
  * These functions do no I/O, so jobs may call them. */
 #ifndef ST_ORDER_H
 #define ST_ORDER_H
@@ -20,11 +20,11 @@ struct st_order {
 	int64_t end;                    /* the offset after the segment; INT64_MAX: unknown */
 	int32_t epoch;                  /* of the previous batch; -1: unknown */
 	int32_t end_epoch;              /* of the first batch after the segment; -1: unknown */
-	const struct st_epochs *epochs; /* the leader epoch checkpoint; NULL: unknown */
+	const struct st_epochs *epochs; /* the log's; NULL: unknown */
 	/* For recovery, where the next header may be torn: an overlap is blamed on the earlier batch only if that
 	 * batch fits exactly between its neighbours. */
 	bool cautious;
-	/* For scans that build the checkpoint: an epoch below the previous one is damage, unless the next batch shares it. */
+	/* For scans that collect the epochs: an epoch below the previous one is damage, unless the next batch shares it. */
 	bool ascending;
 };
 
@@ -49,10 +49,8 @@ st_order_has_crc(const uint8_t *batch)
 static inline bool
 st_order_continues(const struct st_order *o, const uint8_t *head)
 {
-	if (kp_batch_base(head) != o->next)
-		return false;
-	return kp_batch_epoch(head) == o->epoch
-	       || (o->epochs != NULL && kp_batch_epoch(head) == st_epochs_at(o->epochs, o->next));
+	return kp_batch_base(head) == o->next
+	       && kp_batch_epoch(head) == (o->epochs != NULL ? st_epochs_at(o->epochs, o->next) : o->epoch);
 }
 
 /* Returns ST_SOUND, ST_BAD_OFFSET or ST_BAD_EPOCH. after is the next header of the segment; NULL: there is none. */

@@ -6,7 +6,7 @@ bool
 st_account_is_empty(const struct st_entry *e)
 {
 	return rk_uuid_zero(e->topic_id) && e->recovery < 0 && e->high < 0 && e->start < 0 && e->cleaned < 0 && e->gaps_end < 0
-	    && !e->truncating && !e->preallocated && !e->elsewhere && e->listed.count == 0;
+	    && !e->truncating && !e->preallocated && !e->elsewhere && e->listed.count == 0 && !e->has_epochs;
 }
 
 void
@@ -21,6 +21,9 @@ st_account_clear(struct st_dir *d, struct st_entry *e)
 	e->truncating = e->preallocated = e->elsewhere = false;
 	rk_mem_put(e->listed.at);
 	e->listed = (struct st_listing){0};
+	st_epochs_free(&e->epochs);
+	e->has_epochs = false;
+	e->epochs_changed = true;
 }
 
 /* --- offsets */
@@ -46,6 +49,29 @@ st_account_set(struct st_dir *d, struct st_entry *e, enum st_point kind, int64_t
 		st_manifest_note(d, e);
 	e->point[kind] = offset;
 	d->manifest->export.outdated |= 1u << kind;
+}
+
+/* --- leader epochs */
+
+bool
+st_account_epochs(struct st_log *l, bool retracts)
+{
+	struct st_entry *e = l->entry;
+	const struct st_epochs *now = &l->hot->epochs;
+	bool same = e->has_epochs && e->epochs.count == now->count;
+
+	for (uint32_t i = 0; same && i < now->count; i++)
+		same = e->epochs.at[i].epoch == now->at[i].epoch && e->epochs.at[i].start == now->at[i].start
+		    && e->epochs.at[i].id == now->at[i].id;
+	if (same || st_entry_is_incomplete(e)) /* the missing records may return */
+		return false;
+	st_epochs_copy(&e->epochs, now);
+	e->has_epochs = e->epochs_changed = true;
+	if (retracts)
+		st_manifest_retract(l->dir, e);
+	else
+		st_manifest_note(l->dir, e);
+	return true;
 }
 
 /* --- the list of segments */

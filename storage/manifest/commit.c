@@ -56,6 +56,7 @@ take_entries(struct st_dir_manifest *m)
 		rk_list_del(&e->changed);
 		e->listed.changed_base = INT64_MAX;
 		e->listed.kept_last = e->listed.count;
+		e->epochs_changed = false;
 		if (e->forgotten)
 			rk_mem_put(e);
 	}

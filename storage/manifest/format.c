@@ -6,8 +6,8 @@
  *
  * The message is in protocol/schema/dir_manifest.kp. The first one is a snapshot of all accounts, and each later one
  * replaces the directory's state and some accounts. Of a log's segments, it keeps those from first_base to before
- * changed_base, and the kept_last last ones, and puts its own between them. An empty account stands for a log that is
- * gone.
+ * changed_base, and the kept_last last ones, and puts its own between them. Its epochs are null if they have not
+ * changed. An empty account stands for a log that is gone.
  *
  * Each CRC continues the previous one, and the first continues that of the directory's ID. So the frames end at the
  * first one that is torn, damaged, left from before the snapshot, or another directory's. */
@@ -25,16 +25,24 @@ first_crc(const struct st_dir *d)
 /* --- writing */
 
 static struct kp_dir_manifest_logs
-record_of(const struct st_entry *e, int64_t changed_base, uint32_t kept_last)
+record_of(const struct st_entry *e, bool whole, struct rk_arena *a)
 {
 	const struct st_listing *x = &e->listed;
-	uint32_t from = st_listing_find(x, changed_base), end = (uint32_t)rk_max(from, x->count - kept_last);
+	int64_t changed_base = whole ? 0 : x->changed_base;
+	uint32_t from = st_listing_find(x, changed_base);
+	uint32_t end = whole ? x->count : (uint32_t)rk_max(from, x->count - x->kept_last);
+	int32_t count = whole || e->epochs_changed ? (int32_t)e->epochs.count : -1;
+	struct kp_dir_manifest_logs_epochs *epochs = count > 0 ? rk_arena_get(a, (size_t)count, sizeof *epochs) : NULL;
 
+	for (int32_t i = 0; epochs != NULL && i < count; i++)
+		epochs[i] = (struct kp_dir_manifest_logs_epochs){.epoch = e->epochs.at[i].epoch, .start = e->epochs.at[i].start,
+		    .id = e->epochs.at[i].id};
 	return (struct kp_dir_manifest_logs){.topic = {e->topic, e->topic_len}, .partition = e->partition,
 	    .topic_id = e->topic_id, .recovery_point = e->recovery, .high_watermark = e->high, .log_start = e->start,
 	    .cleaned = e->cleaned, .gaps_end = e->gaps_end, .truncating = e->truncating, .preallocated = e->preallocated,
 	    .elsewhere = e->elsewhere, .accepted = (int8_t)x->accepted, .first_base = x->count > 0 ? x->at[0].base : INT64_MAX,
-	    .changed_base = changed_base, .kept_last = x->count - end,
+	    .changed_base = changed_base, .kept_last = x->count - end, .has_epochs = e->has_epochs,
+	    .epochs = {epochs, a->over ? -1 : count},
 	    .segments = {from < end ? x->at + from : NULL, (int32_t)(end - from)}};
 }
 
@@ -49,18 +57,16 @@ st_manifest_encode(struct st_dir *d, bool snapshot, struct rk_arena *a)
 	edit.logs.at = rk_mem_get(((snapshot ? d->parts.count : rk_list_count(&m->entries)) + 1) * sizeof *edit.logs.at);
 	for (struct st_entry *e = NULL; snapshot && (e = st_entry_after(d, e)) != NULL;)
 		if (!st_account_is_empty(e))
-			edit.logs.at[edit.logs.len++] = record_of(e, 0, 0);
-	for (const struct rk_list *n = m->entries.next; !snapshot && n != &m->entries; n = n->next) {
-		const struct st_entry *e = rk_of(n, struct st_entry, changed);
-		edit.logs.at[edit.logs.len++] = record_of(e, e->listed.changed_base, e->listed.kept_last);
-	}
+			edit.logs.at[edit.logs.len++] = record_of(e, true, a);
+	for (const struct rk_list *n = m->entries.next; !snapshot && n != &m->entries; n = n->next)
+		edit.logs.at[edit.logs.len++] = record_of(rk_of(n, struct st_entry, changed), false, a);
 	rk_out_init(&out, a);
 	rk_out_put(&out, header, sizeof header);
 	kp_write(&kp_dir_manifest_d, FORMAT, &edit, &out);
 	rk_mem_put(edit.logs.at);
 	struct rk_str frame = rk_out_flat(&out, a);
-	if (frame.len < 0)
-		return frame;
+	if (frame.len < 0 || a->over)
+		return RK_STR_NULL;
 	uint8_t *p = (uint8_t *)(uintptr_t)frame.at;
 	rk_put32(p + 4, (uint32_t)frame.len - HEADER);
 	rk_put64(p + 8, m->edits + 1);
@@ -148,6 +154,20 @@ apply_segments(struct st_listing *x, const struct kp_dir_manifest_logs *r)
 }
 
 static bool
+apply_epochs(struct st_epochs *e, const struct kp_dir_manifest_logs *r)
+{
+	if (r->epochs.len >= 0)
+		e->count = 0;
+	for (int32_t i = 0; i < r->epochs.len; i++) {
+		const struct kp_dir_manifest_logs_epochs *in = &r->epochs.at[i];
+		if (in->epoch < 0 || in->start < 0 || !st_epochs_begin(e, in->epoch, in->start))
+			return false;
+		e->at[e->count - 1].id = in->id;
+	}
+	return true;
+}
+
+static bool
 apply(struct st_dir *d, const struct kp_dir_manifest_logs *r)
 {
 	if (r->topic.len == 0 || r->topic.len > ST_NAME_MAX || r->partition < 0 || (uint8_t)r->accepted > ST_ACCEPT_ANY)
@@ -163,7 +183,8 @@ apply(struct st_dir *d, const struct kp_dir_manifest_logs *r)
 	e->preallocated = r->preallocated;
 	e->elsewhere = r->elsewhere;
 	e->listed.accepted = (enum st_accept)r->accepted;
-	return apply_segments(&e->listed, r);
+	e->has_epochs = r->has_epochs;
+	return apply_epochs(&e->epochs, r) && apply_segments(&e->listed, r);
 }
 
 enum rk_err

@@ -20,6 +20,7 @@ enum st_point { ST_RECOVERY_POINT, ST_HIGH_WATERMARK, ST_LOG_START, ST_CLEANER, 
 #define ST_UNKNOWN_SEGMENTS UINT32_MAX /* in place of a size: the oldest segments are missing, and were never listed */
 
 struct st_entry;
+struct st_epochs;
 struct st_segment;
 
 /* The claim about one segment:
@@ -137,6 +138,7 @@ bool st_account_is_empty(const struct st_entry *);
 void st_account_clear(struct st_dir *, struct st_entry *);
 void st_account_set(struct st_dir *, struct st_entry *, enum st_point, int64_t offset); /* lowering it retracts */
 int64_t st_account_durable_start(const struct st_dir *, const struct st_entry *);       /* -1: none */
+bool st_account_epochs(struct st_log *, bool retracts); /* lists those of a loaded log. True: they have changed */
 uint32_t st_listing_find(const struct st_listing *, int64_t base); /* the first one at or above base, or count */
 st_listed *st_account_list(struct st_dir *, struct st_entry *, int64_t base); /* adds it or finds it, for a change */
 /* These take segments out of the list. True: that is a retraction. The second keeps one that is known to be missing. */
@@ -168,6 +170,11 @@ bool st_import_is_due(const struct st_dir *); /* the directory has files that on
 rk_must_use enum rk_err st_import_dir(struct st_dir *, struct rk_str marker, bool of_kafka, struct st_dir_opened *);
 void st_import_folder(struct st_dir *, struct st_entry *, bool of_kafka); /* that has no account */
 void st_import_finish(struct st_dir *); /* removes the files of earlier releases, once the manifest is durable */
+
+/* --- import_epochs.c. RK_NOT_FOUND, RK_CORRUPT_MESSAGE or -1: nothing is known. */
+rk_must_use enum rk_err st_import_epochs(const struct st_dir *, const struct st_entry *, struct st_epochs *);
+int32_t st_import_epoch_at(const struct st_dir *, const struct st_entry *, int64_t offset);
+int32_t st_entry_epoch_at(const struct st_dir *, const struct st_entry *, int64_t offset); /* listed or imported */
 
 /* --- export.c */
 int64_t st_export_flush(struct st_dir *); /* in the background. Returns when to be called again */

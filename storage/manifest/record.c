@@ -98,6 +98,8 @@ st_account_segment(struct st_log *l, struct st_segment *s)
 void
 st_account_record(struct st_log *l)
 {
+	if (l->hot != NULL)
+		st_account_epochs(l, false);
 	if (may_record(l))
 		record_all(l, l->synced);
 }

@@ -182,18 +182,8 @@ choose_sync(struct st_check *c)
 	return v;
 }
 
-static bool
-same_epochs(const struct st_epochs *a, const struct st_epochs *b)
-{
-	bool same = a->count == b->count;
-
-	for (uint32_t i = 0; same && i < a->count; i++)
-		same = a->at[i].epoch == b->at[i].epoch && a->at[i].start == b->at[i].start;
-	return same;
-}
-
 enum rk_err
-st_recovery_make_durable(struct st_check *c, const struct st_epochs *had)
+st_recovery_make_durable(struct st_check *c)
 {
 	struct st_log *l = c->log;
 	int64_t known =
@@ -220,15 +210,6 @@ st_recovery_make_durable(struct st_check *c, const struct st_epochs *had)
 		err = st_log_settle(l);
 		if (err == RK_NO_SPACE)
 			err = RK_OK; /* its files can be written later, or made anew again */
-	}
-	l->hot->epochs_dirty = false;
-	l->hot->epochs_safe = INT64_MAX;
-	if (err == RK_OK && !same_epochs(had, &l->hot->epochs)) {
-		l->hot->epochs_dirty = async; /* with the next round */
-		if (async)
-			l->hot->epochs_safe = rk_max(0, c->from);
-		else
-			err = st_log_save_epochs(l, rk_max(0, c->from));
 	}
 	bool lags = c->cut || c->producers || l->end != c->recovery_point || l->hot->folder_dirty
 		    || l->hot->epochs_dirty;

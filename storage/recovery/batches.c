@@ -1,4 +1,4 @@
-/* batches.c - validates a segment's batches, and rebuilds indexes, epochs and producers from them. */
+/* batches.c - validates a segment's batches, and rebuilds indexes and producers from them. */
 #include "storage/recovery/steps.h"
 #include "storage/dir/pledge.h"
 #include "base/logging/rare.h"
@@ -42,26 +42,6 @@ progress(struct st_check *c, uint32_t *asked)
 	    st_log_path(l, path), c->done * 100 / rk_max(1, c->total), c->total >> 20, l->end);
 }
 
-/* Gives the scan of a segment the epochs on both sides of it, so that its first and last batch are checked like the
- * others. If the next segment cannot be read, its own scan reports that. */
-static void
-set_adjacent_epochs(struct st_log *l, uint32_t at, int32_t previous, struct st_scan *scan)
-{
-	uint8_t head[KP_BATCH_HEAD];
-
-	scan->order.ascending = true;
-	scan->order.epoch = previous;
-	for (uint32_t i = at + 1; i < l->hot->count; i++) {
-		struct st_segment *s = &l->hot->seg[i];
-		if (s->bytes < sizeof head)
-			continue;
-		if (st_segment_open(l, s, false) == RK_OK && rk_file_read(s->log, 0, head, sizeof head) == RK_OK
-		    && st_order_is_header(head, s->bytes))
-			scan->order.end_epoch = kp_batch_epoch(head);
-		return;
-	}
-}
-
 static enum rk_err
 check_batches(struct st_check *c, uint32_t at, uint32_t pos, int64_t next)
 {
@@ -72,19 +52,17 @@ check_batches(struct st_check *c, uint32_t at, uint32_t pos, int64_t next)
 	enum rk_err err = RK_OK, replayed = RK_OK;
 
 	rk_assert(at < l->hot->count && next >= s->base);
-	if (next <= l->start && pos < s->bytes) { /* no batch confirms the epochs of deleted records, as in an append */
-		st_epochs_cut_end(&l->hot->epochs, 0);
+	if (next <= l->start) /* no batch confirms the epochs of deleted records */
 		c->epoch = -1;
-	}
 	st_scan_begin(&scan, s, pos, next, true);
 	scan.order.end = at + 1 < l->hot->count ? s[1].base : c->recovery_point;
-	set_adjacent_epochs(l, at, c->epoch, &scan);
+	st_recovery_adjacent_epochs(l, at, c->epoch, &scan);
 	while (replayed == RK_OK && (err = st_scan_next(&scan)) == RK_OK) {
 		st_segment_note(l, s, scan.batch, scan.at, scan.len);
-		if (scan.fault == ST_BAD_EPOCH) /* its records are intact, so the log is not cut */
-			st_damage_suspect(l, s->base, scan.at, kp_batch_base(scan.batch), scan.fault);
-		else if (kp_batch_epoch(scan.batch) > st_epochs_last(&l->hot->epochs))
-			st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
+		if (scan.fault == ST_BAD_EPOCH || st_epochs_refute(&l->hot->epochs, scan.batch)) /* its records are intact */
+			st_damage_suspect(l, s->base, scan.at, kp_batch_base(scan.batch), ST_BAD_EPOCH);
+		else
+			st_recovery_take_epoch(c, kp_batch_base(scan.batch), scan.next, kp_batch_epoch(scan.batch));
 		c->producers |= kp_batch_producer(scan.batch) >= 0;
 		c->done += scan.len;
 		l->end = scan.next;
@@ -143,8 +121,8 @@ st_recovery_check_segment(struct st_check *c, uint32_t at)
 	l->end = next;
 	if (c->from < 0) {
 		c->from = next;
-		st_epochs_cut_end(&l->hot->epochs, next);
-		c->epoch = c->replayed_epoch = st_epochs_last(&l->hot->epochs);
+		c->epoch = c->replayed_epoch = st_epochs_at(&l->hot->epochs, next - 1);
+		st_recovery_take_last_epoch(c);
 	}
 	st_verify_segment(l, s, c->recovery_point);
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
@@ -170,46 +148,4 @@ st_recovery_check_segment(struct st_check *c, uint32_t at)
 		err = RK_OK;
 	}
 	return err;
-}
-
-static enum rk_err
-collect_epochs(struct st_log *l, uint32_t at, struct st_epochs *epochs)
-{
-	struct st_segment *s = &l->hot->seg[at];
-	struct st_scan scan;
-	enum rk_err err = st_segment_open(l, s, false);
-
-	if (err != RK_OK)
-		return err;
-	st_scan_begin(&scan, s, 0, s->base, false);
-	set_adjacent_epochs(l, at, st_epochs_last(epochs), &scan);
-	while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
-		if (scan.fault == ST_SOUND && kp_batch_epoch(scan.batch) >= 0)
-			st_epochs_begin(epochs, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
-	st_scan_end(&scan);
-	return err == RK_KAFKA_STORAGE_ERROR || err == RK_NO_DESCRIPTOR ? err : RK_OK;
-}
-
-enum rk_err
-st_recovery_rebuild_epochs(struct st_log *l, const char *fault)
-{
-	struct st_hot *h = l->hot;
-	struct st_epochs found = { 0 };
-	char path[PATH_MAX];
-	enum rk_err err = RK_OK;
-
-	rk_say(RK_INFO, "%s/leader-epoch-checkpoint %s. Rebuilding it from the records.", st_log_path(l, path), fault);
-	RK_RARE("recovery: leader epochs are rebuilt from the batches");
-	for (uint32_t i = 0; err == RK_OK && i < h->count; i++)
-		err = collect_epochs(l, i, &found);
-	st_epochs_free(err == RK_OK ? &h->epochs : &found);
-	if (err != RK_OK)
-		return err;
-	h->epochs = found;
-	h->epochs_trusted = 0;
-	if (found.count > 0) {
-		h->epochs_dirty = true;
-		h->epochs_safe = rk_min(h->epochs_safe, found.at[0].start);
-	}
-	return RK_OK;
 }

@@ -126,23 +126,6 @@ believe(struct st_log *l, int64_t end)
 }
 
 static enum rk_err
-load_epochs(struct st_log *l)
-{
-	bool empty = true;
-	enum rk_err err = st_log_load_epochs(l, &l->hot->epochs);
-
-	for (uint32_t i = 0; i < l->hot->count; i++)
-		empty &= l->hot->seg[i].bytes == 0;
-	if (err == RK_NOT_FOUND && empty)
-		return RK_OK;
-	l->hot->epochs_trusted = INT64_MAX;
-	l->hot->epochs_checked = -1;
-	if (err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE)
-		return st_recovery_rebuild_epochs(l, "is missing or corrupt");
-	return err;
-}
-
-static enum rk_err
 check_all(struct st_check *c)
 {
 	struct st_log *l = c->log;
@@ -215,7 +198,6 @@ static enum rk_err
 scan_folder(struct st_check *c, bool verify)
 {
 	struct st_log *l = c->log;
-	struct st_epochs had = {0};
 	enum rk_err err = st_recovery_list(c);
 
 	c->interrupted = l->entry->truncating;
@@ -225,14 +207,14 @@ scan_folder(struct st_check *c, bool verify)
 		if (st_entry_is_incomplete(l->entry))
 			first = st_entry_first_base(l->entry, first);
 		l->start = rk_max(l->start, l->rules->tiered ? 0 : first);
-		err = load_epochs(l);
+		err = st_recovery_load_epochs(l);
 	}
-	if (err == RK_OK && verify && st_log_load_epochs(l, &had) != RK_OK)
-		had.count = 0;
 	if (err == RK_OK)
 		err = verify ? check_all(c) : believe(l, c->recovery_point);
 	if (err == RK_OK && verify)
 		st_account_cut(l, l->end);
+	else if (err == RK_OK)
+		st_recovery_take_last_epoch(c);
 	if (err == RK_OK && verify && l->end < c->recovery_point)
 		err = drop_derived(c);
 	if (err == RK_OK && verify && l->hot->cutting)
@@ -241,20 +223,12 @@ scan_folder(struct st_check *c, bool verify)
 		st_gaps_lower(l);
 		st_account_take_times(l);
 		l->start = rk_min(l->start, l->end);
-		st_epochs_cut_end(&l->hot->epochs, l->end);
-		st_epochs_cut_start(&l->hot->epochs, l->start);
-		l->last_epoch = st_epochs_last(&l->hot->epochs);
-		err = st_recovery_check_epochs(l);
+		err = st_recovery_finish_epochs(c);
 	}
-	/* With an outdated checkpoint, an epoch only seems to begin where recovery began to read. */
-	if (err == RK_OK && c->from > l->start && c->from < l->end
-	    && st_epochs_at(&had, c->from) != st_epochs_at(&l->hot->epochs, c->from))
-		err = st_log_check_epochs(l, c->from, NULL);
 	if (err == RK_OK && verify)
-		err = st_recovery_make_durable(c, &had);
+		err = st_recovery_make_durable(c);
 	else if (err == RK_OK)
 		st_durable_open(l, l->end, l->end);
-	st_epochs_free(&had);
 	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));
 	return err;
 }

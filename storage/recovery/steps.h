@@ -19,6 +19,7 @@ struct st_check {
 	bool saved;       /* the journal's records beyond the log's end */
 	bool interrupted; /* the last process ended during a truncation */
 	int64_t orphan;   /* base of a last segment that is known to be missing; -1: none */
+	struct kp_tip contradiction; /* a batch below the recovery point whose epoch is not the listed one; end 0: none */
 	struct st_tags tags;
 };
 
@@ -44,11 +45,13 @@ rk_must_use enum rk_err st_recovery_seek(struct st_log *, struct st_segment *, i
 /* --- batches.c */
 /* Replays the journal into a segment, validates its batches and rebuilds its indexes. May truncate the log. */
 rk_must_use enum rk_err st_recovery_check_segment(struct st_check *, uint32_t at);
-/* Reads all batch headers. fault describes the checkpoint, for the log. An error leaves the epochs unchanged. */
-rk_must_use enum rk_err st_recovery_rebuild_epochs(struct st_log *, const char *fault);
 
-/* --- epochs_check.c */
-rk_must_use enum rk_err st_recovery_check_epochs(struct st_log *); /* st_log_check_epochs for both ends of the log */
+/* --- epochs.c */
+rk_must_use enum rk_err st_recovery_load_epochs(struct st_log *);
+void st_recovery_adjacent_epochs(struct st_log *, uint32_t at, int32_t previous, struct st_scan *);
+void st_recovery_take_epoch(struct st_check *, int64_t base, int64_t end, int32_t epoch); /* of a sound batch */
+void st_recovery_take_last_epoch(struct st_check *); /* the same for the last one that the log has noted */
+rk_must_use enum rk_err st_recovery_finish_epochs(struct st_check *); /* once the log's start and end are known */
 
 /* --- evidence.c */
 struct st_evidence st_evidence_of_end(const struct st_check *);
@@ -63,6 +66,6 @@ struct st_sync_evidence st_evidence_for_sync(const struct st_check *);
 rk_must_use enum rk_err st_recovery_truncate(struct st_check *, uint32_t at, uint32_t pos, enum rk_err why);
 /* After the last segment: declares a loss if other files show that the log had been longer. */
 rk_must_use enum rk_err st_recovery_check_end(struct st_check *);
-/* had: the leader epochs in the checkpoint file. Sets needs_sync if the caller must sync the log. */
-rk_must_use enum rk_err st_recovery_make_durable(struct st_check *, const struct st_epochs *had);
+/* Sets needs_sync if the caller must sync the log. */
+rk_must_use enum rk_err st_recovery_make_durable(struct st_check *);
 #endif

@@ -8,7 +8,7 @@ enum { TEXT_MAX = 8192, ARENA_MAX = 1 << 20 };
 void
 st_branch_inherit(struct st_branch *b, struct kp_epoch e)
 {
-	struct kp_epoch last = b->epochs > 0 ? b->epoch[b->epochs - 1] : (struct kp_epoch){ -1, -1 };
+	struct kp_epoch last = b->epochs > 0 ? b->epoch[b->epochs - 1] : (struct kp_epoch){ -1, -1, 0 };
 
 	if (e.epoch >= b->leader_epoch)
 		b->end = rk_min(b->end, rk_max(e.start, b->log_start));
@@ -130,7 +130,7 @@ st_branch_read(const struct rk_json *json, struct st_branch *b)
 	for (const struct rk_json *e = rk_json_items(rk_json_get(json, "epochs")); e != NULL; e = e->next) {
 		if (rk_json_item_count(e) != 2 || !number(e->first, INT32_MAX, &value) || !number(e->first->next, OFFSET_MAX, &start))
 			return false;
-		st_branch_inherit(b, (struct kp_epoch){ (int32_t)value, start });
+		st_branch_inherit(b, (struct kp_epoch){ (int32_t)value, start, 0 });
 	}
 	return rk_uuid_parse(rk_json_text(json, "restoreSegment"), &b->segment) && b->log_start <= b->end
 	    && (p->leader_epoch == 0 || (p->last_epoch < p->leader_epoch && p->leader_epoch <= b->leader_epoch && p->end > 0))

@@ -124,10 +124,10 @@ st_restore_point_parse(struct rk_str text, struct rk_arena *a, struct st_restore
 bool
 st_restore_point_removes(const struct st_restore_point *p, const struct st_remote_segment *s)
 {
-	struct kp_tip tip = { st_epochs_last(&s->epochs), s->end };
+	struct kp_tip tip = { st_epochs_last(&s->epochs), s->end, 0 };
 
 	return tip.epoch < p->leader_epoch && s->event_ms <= p->copied_ms
-	    && kp_tip_precedes((struct kp_tip){ (int32_t)p->last_epoch, p->end }, tip);
+	    && kp_tip_precedes((struct kp_tip){ (int32_t)p->last_epoch, p->end, 0 }, tip);
 }
 
 static uint32_t

@@ -124,7 +124,7 @@ read_epochs(const struct rk_json *map, struct rk_arena *a, struct st_remote_segm
 			return false;
 		s->epochs.count -= s->epochs.count > 0 && s->epochs.at[s->epochs.count - 1].start == start;
 		if (start < s->end)
-			s->epochs.at[s->epochs.count++] = (struct kp_epoch){ (int32_t)epoch, start };
+			s->epochs.at[s->epochs.count++] = (struct kp_epoch){ (int32_t)epoch, start, 0 };
 	}
 	return true;
 }

@@ -40,7 +40,7 @@ st_remote_name_valid(struct rk_str topic)
 bool
 st_remote_segment_valid(const struct st_remote_segment *s)
 {
-	struct kp_epoch previous = { -1, -1 };
+	struct kp_epoch previous = { -1, -1, 0 };
 
 	for (uint32_t i = 0; i < s->epochs.count; previous = s->epochs.at[i++])
 		if (s->epochs.at[i].epoch <= previous.epoch || s->epochs.at[i].start <= previous.start)
@@ -146,7 +146,7 @@ read_segment(struct rk_str body, struct rk_arena *a, struct st_remote_segment *s
 	*s = (struct st_remote_segment){ GET_COMMON(r), .start = r.start_offset, .end = r.end_offset + 1, .epochs.at = e,
 		.max_ms = r.max_timestamp_ms, .bytes = (uint32_t)r.segment_size_in_bytes, .txn_empty = r.txn_index_empty };
 	for (size_t i = 0; i < count; i++)
-		e[i] = (struct kp_epoch){ r.segment_leader_epochs.at[i].leader_epoch, r.segment_leader_epochs.at[i].offset };
+		e[i] = (struct kp_epoch){ r.segment_leader_epochs.at[i].leader_epoch, r.segment_leader_epochs.at[i].offset, 0 };
 	qsort(e, count, sizeof *e, rk_by_i32);
 	for (size_t i = 0; i < count; i++) /* Kafka also lists epochs without records */
 		if (e[i].start < s->end && (i + 1 == count || e[i].start != e[i + 1].start))

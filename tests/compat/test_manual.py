@@ -441,21 +441,6 @@ def test_set_aside(nodes, check):
     check("a consumer reads them from a new topic", c[3].types(restore)[-1].splitlines().count("order") == 7)
 
 
-@covers("A replica waits with a damaged epoch checkpoint")
-def test_end_eligibility(nodes, check):
-    c = nodes()
-    c.format()
-    assert c.start() and c.create("orders", -1, -1, [[1, 3]], min_insync_replicas=2) == 0 and c.in_sync(["orders"], 2)
-    c.order(1)
-    c[3].term()
-
-    def eligible():
-        return re.findall(r"\tElr: (\d*)", rookery(c, "topics", "--describe", "--topic", "orders"))
-    check.eventually("a replica that leaves a minimal ISR stays eligible", eligible, ["3"])
-    c[1].types(page["A replica waits with a damaged epoch checkpoint"][0])
-    check.eventually("the commands end its eligibility", eligible, [""])
-
-
 @covers("A replica cannot be written")
 def test_unwritable(nodes, check):
     c = nodes().begin()

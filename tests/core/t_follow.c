@@ -1034,6 +1034,51 @@ START_TEST(a_leader_alone_takes_over_and_the_other_comes_back)
 }
 END_TEST
 
+/* As after a rollback of the metadata, node 2 has led in the epoch of node 1, which has so many records of it. */
+static void
+reuse_epoch(int32_t shared, int32_t own)
+{
+	if (shared > 0) {
+		put(part("t", 0), batch_of(shared, b.w.wall_ms));
+		flow();
+		partition_is(1, 0, 1, both, 2, true);
+		flow();
+	}
+	struct rk_str batch = batch_of(1, b.w.wall_ms + 7);
+	struct st_appended appended;
+	struct st_log *log;
+	ck_assert_int_eq(core_log_for_write(other("t", 0), &log), RK_OK);
+	ck_assert_int_eq(st_log_append(log, (uint8_t *)(uintptr_t)batch.at, (uint32_t)batch.len, part("t", 0)->leader_epoch, 0,
+	    &appended), RK_OK);
+	other_stop();
+	for (int32_t i = 0; i < own; i++)
+		put(part("t", 0), batch_of(1, b.w.wall_ms));
+	other_start();
+	both_pass(1500);
+	put(part("t", 0), batch_of(1, b.w.wall_ms));
+	both_pass(1500);
+	same(0);
+	ck_assert_int_eq(other("t", 0)->high, shared + own + 1);
+}
+
+START_TEST(a_reused_epoch_is_a_fork)
+{
+	reuse_epoch(2, 1);
+}
+END_TEST
+
+START_TEST(so_is_a_reused_first_epoch)
+{
+	reuse_epoch(0, 2);
+}
+END_TEST
+
+START_TEST(so_is_one_that_the_leader_has_not_written_yet)
+{
+	reuse_epoch(2, 0);
+}
+END_TEST
+
 START_TEST(a_damaged_epoch_checkpoint_causes_no_raise)
 {
 	char path[PATH_MAX];
@@ -1077,9 +1122,6 @@ diverge_behind_wrong_checkpoint(bool epoch_has_one_batch)
 	ck_assert(f != NULL && fprintf(f, "0\n2\n0 0\n%d 6\n", last_epoch) > 0 && fclose(f) == 0);
 	partition_is(1, 0, 1, both, 2, true);
 	other_start();
-	both_pass(1500);
-	ck_assert_int_eq(core_end(other("t", 0)), 7); /* it could still be elected */
-	partition_is(1, 0, 1, both, 1, false);
 	both_pass(1500);
 	same(0);
 }
@@ -1212,6 +1254,7 @@ main(void)
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,
 	    a_damaged_epoch_checkpoint_causes_no_raise,
+	    a_reused_epoch_is_a_fork, so_is_a_reused_first_epoch, so_is_one_that_the_leader_has_not_written_yet,
 	    replicas_cost_less_than_two_kibibytes, a_follower_forgets_transactions_below_its_high_watermark,
 	    a_follower_closes_a_deleted_transaction_that_its_leader_never_knew,
 	    a_follower_keeps_a_transaction_that_has_records_or_is_open_at_its_leader,

@@ -1,4 +1,4 @@
-"""Replicas whose leader epoch checkpoint is damaged."""
+"""A damaged leader-epoch-checkpoint has no effect, and a batch with a damaged epoch is repaired."""
 import shutil
 from pathlib import Path
 
@@ -20,7 +20,7 @@ def write(member, value, acks):
 
 
 def test_eligible_follower(namespace, scratch, check):
-    """The manual's procedure for an eligible follower whose checkpoint hides a divergent batch."""
+    """Its checkpoint hides a divergent batch."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
     one, two = site[1], site[2]
     assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
@@ -34,11 +34,7 @@ def test_eligible_follower(namespace, scratch, check):
     assert checkpoint.read_text().endswith(" 1\n")
     checkpoint.write_text(checkpoint.read_text()[:-2] + "2\n")
     assert one.start(60) and write(one, b"later", 1) == 2 and two.start(60)
-    check("the follower names the remedy", until(lambda: "change the topic's min.insync.replicas" in two.words(), 30))
-    check("and waits", not site.in_sync(["t"], 2, 1))
-    for minimum in 3, 2:
-        succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", f"min.insync.replicas={minimum}"))
-    check("it then rejoins", site.in_sync(["t"], 2, 30))
+    check("the follower rejoins", site.in_sync(["t"], 2, 30))
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
@@ -160,24 +156,6 @@ def test_doubtful_batch_is_the_only_copy(namespace, scratch, check, kept):
     check("and both have the record", all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)))
 
 
-def test_unclean_election_prefers_a_sound_log(namespace, scratch, check):
-    """The only eligible replica stays down, so the one with a doubtful batch could not repair it as the leader."""
-    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1", "unclean.leader.election.enable=true"])
-    one, two, three = site[1], site[2], site[3]
-    assert site.create("t", assigned=[(1, 3, 2)]) == 0 and site.in_sync(["t"], 3)
-    assert write(one, b"first", -1) == 0
-    three.term()
-    assert write(one, b"doubtful", -1) == 1
-    c = two.conn(60)
-    assert until(lambda: b"doubtful" in c.fetch("t", 1)[2], 20)
-    two.term()
-    one.kill()
-    Path(two.data, "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 1\n")
-    assert two.start() and three.start(60)
-    check.equal("the sound replica leads", write(three, b"later", -1), 1)
-    check("and the other follows it", until(lambda: b"later" in Path(two.data, f"t-0/{0:020}.log").read_bytes(), 30))
-
-
 def test_crashed_leader_lacks_last_epoch(namespace, scratch, check):
     """The other replica's uncommitted records seem to continue its log."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
@@ -212,17 +190,12 @@ def test_leader(namespace, scratch, check):
     two.term()
     Path(two.data, "t-0/leader-epoch-checkpoint").write_bytes(Path(one.data, "t-0/leader-epoch-checkpoint").read_bytes())
     assert two.start(60) and write(two, b"later", 1) == 2 and one.start(60)
-    check("the leader names the remedy", until(lambda: "stop this node and delete the file" in two.words(), 30))
-    check("the follower waits", not site.in_sync(["t"], 2, 1))
-    two.term()
-    Path(two.data, "t-0/leader-epoch-checkpoint").unlink()
-    assert two.start(60)
-    check("it then rejoins", site.in_sync(["t"], 2, 30))
+    check("the follower rejoins", site.in_sync(["t"], 2, 30))
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
 def test_leader_lists_epoch_late(namespace, scratch, check):
-    """As above, but the next batch has the same epoch and the follower is not eligible, so no operator is needed."""
+    """As above, but the next batch has the same epoch and the follower is not eligible."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
     one, two = site[1], site[2]
     assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
@@ -258,7 +231,7 @@ def test_leader_lacks_shared_epoch(namespace, scratch, check):
 
 
 def test_leader_has_damaged_epoch(namespace, scratch, check):
-    """The checkpoint is right, and a follower that is not eligible has the only intact copy of the batch."""
+    """The leader's last batch has the epoch in which it goes on to lead."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1"])
     one, two = site[1], site[2]
     assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
@@ -274,6 +247,8 @@ def test_leader_has_damaged_epoch(namespace, scratch, check):
         segment.write((1).to_bytes(4, "big"))
     assert one.start(60) and write(one, b"later", 1) == 2 and two.start(60)
     check("the follower rejoins", site.in_sync(["t"], 2, 60))
+    c = one.conn(60)
+    check("the batch is served", until(lambda: b"committed" in c.fetch("t", 1)[2], 60))
     check("both have the intact batch", all(segment.read_bytes().startswith(intact) for segment in segments))
 
 
@@ -299,10 +274,8 @@ def test_damaged_epoch_equals_next(namespace, scratch, check, committed):
         segment.seek(len(batch([b"first"])) + 12)
         segment.write(epoch.to_bytes(4, "big"))
     assert one.start(60) and write(one, b"last", 1) == 3 and two.start(60)
-    if committed:
-        check("a follower that has only committed records copies on", until(lambda: b"last" in segments[1].read_bytes(), 30))
-    else:
-        check("the leader names the remedy", until(lambda: "stop this node and delete the file" in one.words(), 30))
+    check("the follower copies on", until(lambda: b"last" in segments[1].read_bytes(), 30))
+    check("the leader repairs its batch", until(lambda: segments[0].read_bytes().startswith(intact), 60))
     check("the follower keeps its batch", segments[1].read_bytes().startswith(intact))
 
 
@@ -322,7 +295,7 @@ def test_only_leader_has_the_batch(namespace, scratch, check):
 
 
 def test_only_replica(namespace, scratch, check):
-    """Each batch has its own segment, so only another segment shows that the checkpoint is wrong."""
+    """Each batch has its own segment, and no other replica can supply it."""
     site = Site(scratch, "east", 1, 1, [])
     node = site[1]
     assert site.create("t", 1, 1, **{"internal.segment.bytes": 100}) == 0
@@ -337,13 +310,14 @@ def test_only_replica(namespace, scratch, check):
     assert node.start(60)
     c = node.conn(60)
     check("every batch is served", until(lambda: all(b"intact" in c.fetch("t", offset)[2] for offset in range(8)), 20))
-    check("the checkpoint is rebuilt", until(lambda: checkpoint.read_text() == intact, 10))
+    assert write(node, b"intact", -1) == 8
     node.term()
+    check("Kafka would find the right epochs", checkpoint.read_text().startswith("0\n") and "4\n" in checkpoint.read_text()[4:])
     for offset, epoch in (5, 100), (6, 200):
         with Path(node.data, f"t-0/{offset:020}.log").open("r+b") as segment:
             segment.seek(12)
             segment.write(epoch.to_bytes(4, "big"))
     assert node.start(60)
     c = node.conn(60)
-    check("damaged epochs are reported", until(lambda: not c.fetch("t", 5)[2] and "is corrupt at position" in node.words(), 20))
-    check.equal("and do not outvote the checkpoint", checkpoint.read_text(), intact)
+    check("damaged epochs are repaired", until(lambda: all(b"intact" in c.fetch("t", offset)[2] for offset in (5, 6)), 60))
+    check("from the manifest", "restored the leader epoch" in node.words())

@@ -6,7 +6,7 @@
 #include "storage/remote/verify.h"
 #include "tests/fuzz/fuzz.h"
 
-static struct kp_epoch lineage[] = { { 1, 20 }, { 3, 50 } };
+static struct kp_epoch lineage[] = { { 1, 20, 0 }, { 3, 50, 0 } };
 static const struct st_epochs epochs = { lineage, 2, 0 };
 
 static void
@@ -77,7 +77,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	kp_build_start(&b, &a, 0, 0, 1);
 	for (uint8_t id = 1; id < 6; id++) {
 		uint64_t x = fuzz_draw(&seed);
-		struct kp_epoch epoch = { (int32_t)(x % 4), (int64_t)(x / 4 % 60) };
+		struct kp_epoch epoch = { (int32_t)(x % 4), (int64_t)(x / 4 % 60), 0 };
 		struct st_remote_record r = { { .partition.topic = rk_lit("t"), .id = { { id } }, .start = epoch.start,
 			.end = epoch.start + 30, .epochs = { &epoch, 1, 0 } }, { .metadata_offset = id } };
 		for (; r.segment.state <= ST_COPY_FINISHED + (x >> 20) % 3 * (id % 2); r.segment.state++) {

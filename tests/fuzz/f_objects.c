@@ -6,7 +6,7 @@
 #include "storage/remote/op.h"
 #include "tests/fuzz/fuzz.h"
 
-static struct kp_epoch epoch = { 3, 10 };
+static struct kp_epoch epoch = { 3, 10, 0 };
 static const struct st_remote_segment sample = { .partition = { { "t", 1 }, { { 4 } }, 2 }, .id = { { 8 } },
 	.start = 10, .end = 20, .epochs = { &epoch, 1, 0 } };
 

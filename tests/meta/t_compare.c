@@ -4,7 +4,7 @@
 
 enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
 
-/* Each epoch is { epoch, start }, the newest first. */
+/* Each epoch is { epoch, start, 0 }, the newest first. */
 #define LOG(how, high_, end_, ...)                                                                      \
 	.live = true, .log = &(const struct meta_log_report){ .trust = META_LOG_##how, .high = high_, .end = end_, \
 		.epochs = sizeof((struct kp_epoch[]){ __VA_ARGS__ }) / sizeof(struct kp_epoch), \
@@ -14,11 +14,9 @@ enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
 /* A log of one epoch, with further fields. */
 #define REPORT(how, epoch_, start_, high_, end_, ...)                                                            \
 	.log = &(const struct meta_log_report){ .trust = META_LOG_##how, .start = start_, .high = high_, .end = end_, \
-		.epochs = 1, .epoch = { { epoch_, start_ } }, __VA_ARGS__ }
+		.epochs = 1, .epoch = { { epoch_, start_, 0 } }, __VA_ARGS__ }
 #define FROM(how, start, high, end) .live = true, REPORT(how, 0, start, high, end, .deleted = start)
 #define COPY(end, former) .live = true, REPORT(LOST, 0, 0, end, end, .former_high = former)
-#define DOUBTFUL_FROM(end) .live = true, REPORT(TRUSTED, 0, 0, end, end, .continues = true)
-#define ALL_DOUBTFUL .live = true, .log = &(const struct meta_log_report){ .continues = true }
 #define INCOMPLETE(epoch, start, end) REPORT(LOST, epoch, start, end, end, .deleted = start, .incomplete = true)
 #define ELR .electable = true
 #define LED .led = true
@@ -32,22 +30,22 @@ static const struct {
 	struct meta_contender replica[REPLICAS];
 } cases[] = {
 	{ "no report", WAITS, 0, { { ELR, SILENT }, { DOWN }, { DOWN } } },
-	{ "a running member", 0, 0, { { ELR, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { ELR, SILENT }, { DOWN } } },
+	{ "a running member", 0, 0, { { ELR, LOG(TRUSTED, 5, 5, { 0, 0, 0 }) }, { ELR, SILENT }, { DOWN } } },
 	{ "a trusted member and a longer log", 1, 1,
-	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0 }) }, { ELR, EMPTY(TRUSTED, 7) }, { DOWN } } },
-	{ "alone after a crash", WAITS, 0, { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, DOWN }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0, 0 }) }, { ELR, EMPTY(TRUSTED, 7) }, { DOWN } } },
+	{ "alone after a crash", WAITS, 0, { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { ELR, DOWN }, { DOWN } } },
 	{ "two members, stale high watermarks", 1, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 0, 9, { 0, 0 }) }, { ELR, LED, DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { ELR, LOG(CRASHED, 0, 9, { 0, 0, 0 }) }, { ELR, LED, DOWN } } },
 	{ "the last leader may hold its lease", WAITS, 0,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LED, SILENT } } },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { ELR, LED, SILENT } } },
 	{ "a running last leader resumes", 1, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LED, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { ELR, LED, LOG(TRUSTED, 5, 5, { 0, 0, 0 }) }, { DOWN } } },
 	{ "a snapshot with a tail that was truncated later", WAITS, 1,
-	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0 }) }, { ELR, LOG(CRASHED, 5, 7, { 1, 5 }, { 0, 0 }) }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0, 0 }) }, { ELR, LOG(CRASHED, 5, 7, { 1, 5, 0 }, { 0, 0, 0 }) }, { DOWN } } },
 	{ "a snapshot from before retention", 1, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 50, 60, { 4, 50 }) }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { ELR, LOG(CRASHED, 50, 60, { 4, 50, 0 }) }, { DOWN } } },
 	{ "another replica continues the only member's log", WAITS, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 2, 7 }, { 0, 0 }) }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { LOG(CRASHED, 0, 9, { 2, 7, 0 }, { 0, 0, 0 }) }, { DOWN } } },
 	{ "the same although retention.bytes has left it more", WAITS, 1,
 	    { { ELR, SILENT, REPORT(CRASHED, 0, 3, 5, 5, .deleted = 0) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
 	{ "the same although it has missed a deletion", WAITS, 1,
@@ -72,57 +70,54 @@ static const struct {
 	{ "incomplete and rolled back", WAITS, WAITS,
 	    { { LED, INCOMPLETE(0, 0, 5) }, { FROM(TRUSTED, 0, 9, 9) }, { DOWN } } },
 	{ "incomplete, and the peers are on other branches", WAITS, WAITS,
-	    { { LED, INCOMPLETE(1, 0, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { LOG(TRUSTED, 5, 9, { 2, 8 }, { 1, 0 }) } } },
+	    { { LED, INCOMPLETE(1, 0, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { LOG(TRUSTED, 5, 9, { 2, 8, 0 }, { 1, 0, 0 }) } } },
 	{ "incomplete, and the peers have missed a deletion or are empty", WAITS, WAITS,
 	    { { LED, INCOMPLETE(0, 3, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { EMPTY(TRUSTED, 10) } } },
 	{ "another replica proves the loss", WAITS, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 7, 7, { 0, 0 }) }, { ELR, DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) }, { LOG(CRASHED, 7, 7, { 0, 0, 0 }) }, { ELR, DOWN } } },
 	{ "uncommitted records of a later epoch", WAITS, 0,
-	    { { ELR, LOG(CRASHED, 5, 6, { 0, 0 }) }, { LOG(TRUSTED, 5, 9, { 1, 5 }, { 0, 0 }) }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 5, 6, { 0, 0, 0 }) }, { LOG(TRUSTED, 5, 9, { 1, 5, 0 }, { 0, 0, 0 }) }, { DOWN } } },
 	{ "the same after retention deleted the common epoch", 0, 0,
-	    { { ELR, LOG(CRASHED, 6, 6, { 1, 5 }) }, { LOG(TRUSTED, 5, 9, { 2, 5 }, { 0, 0 }) }, { EMPTY(TRUSTED, 0) } } },
+	    { { ELR, LOG(CRASHED, 6, 6, { 1, 5, 0 }) }, { LOG(TRUSTED, 5, 9, { 2, 5, 0 }, { 0, 0, 0 }) },
+		{ EMPTY(TRUSTED, 0) } } },
 	{ "the same after compaction removed the common epoch", WAITS, 0,
-	    { { ELR, LOG(CRASHED, 6, 6, { 1, 0 }) }, { LOG(TRUSTED, 5, 9, { 2, 5 }, { 0, 0 }) }, { EMPTY(TRUSTED, 0) } } },
+	    { { ELR, LOG(CRASHED, 6, 6, { 1, 0, 0 }) }, { LOG(TRUSTED, 5, 9, { 2, 5, 0 }, { 0, 0, 0 }) },
+		{ EMPTY(TRUSTED, 0) } } },
 	{ "committed records of a later epoch", 1, 1,
-	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0 }) }, { LOG(TRUSTED, 6, 8, { 2, 7 }, { 1, 5 }, { 0, 0 }) },
+	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0, 0 }) }, { LOG(TRUSTED, 6, 8, { 2, 7, 0 }, { 1, 5, 0 }, { 0, 0, 0 }) },
 	        { EMPTY(TRUSTED, 0) } } },
 	{ "a snapshot from before the reported epochs, and a lost high watermark", WAITS, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 0, 9, { 4, 8 }, { 3, 7 }, { 2, 6 }, { 1, 5 }) },
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0, 0 }) },
+		{ ELR, LOG(CRASHED, 0, 9, { 4, 8, 0 }, { 3, 7, 0 }, { 2, 6, 0 }, { 1, 5, 0 }) },
 	        { DOWN } } },
 	{ "a running last leader keeps its acks=1 records without the ELR", 1, 1,
-	    { { ELR, LED, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { ELR, LED, LOG(TRUSTED, 5, 9, { 0, 0 }) }, { ELR, LED, DOWN } } },
+	    { { ELR, LED, LOG(TRUSTED, 5, 5, { 0, 0, 0 }) }, { ELR, LED, LOG(TRUSTED, 5, 9, { 0, 0, 0 }) },
+		{ ELR, LED, DOWN } } },
 	{ "a new disk", 2, 2,
-	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 0, 0 }) } } },
+	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0, 0 }) }, { LOG(CRASHED, 0, 9, { 0, 0, 0 }) } } },
 	{ "a new disk, alone", WAITS, 0, { { LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
 	{ "a new disk, a replica down", WAITS, 1,
-	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0 }) }, { DOWN } } },
+	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0, 0 }) }, { DOWN } } },
 	{ "a new disk without the ELR", WAITS, 0, { { ELR, LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
 	{ "never written", WAITS, 0, { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { DOWN } } },
-	{ "a snapshot that ends before a doubtful batch", 1, 1,
-	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { DOUBTFUL_FROM(5) }, { FROM(TRUSTED, 0, 5, 5) } } },
-	{ "the same, and the others have a later start", WAITS, 1,
-	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { DOUBTFUL_FROM(5) }, { FROM(TRUSTED, 3, 5, 5) } } },
-	{ "the same with a replica down", WAITS, 1,
-	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { DOUBTFUL_FROM(5) }, { DOWN } } },
-	{ "a doubtful batch below the candidate's end", 0, 0,
-	    { { ELR, FROM(CRASHED, 0, 0, 6) }, { DOUBTFUL_FROM(5) }, { ALL_DOUBTFUL } } },
-	{ "a new disk, and a log whose only batch is doubtful", 2, 2,
-	    { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { ALL_DOUBTFUL } } },
-	{ "the same beside a sound log with a lost high watermark", 2, 2,
-	    { { LED, EMPTY(LOST, 0) }, { ALL_DOUBTFUL }, { FROM(CRASHED, 0, 0, 1) } } },
+	{ "a longer log with the same epoch", 1, 1,
+	    { { ELR, LOG(CRASHED, 5, 5, { 2, 0, 7 }) }, { LOG(CRASHED, 8, 8, { 2, 0, 7 }) }, { EMPTY(LOST, 0) } } },
+	{ "the same, but another leader has used that epoch", WAITS, 0,
+	    { { ELR, LOG(CRASHED, 5, 5, { 2, 0, 7 }) }, { LOG(CRASHED, 4, 8, { 2, 0, 9 }) }, { EMPTY(LOST, 0) } } },
 	{ "the worked failure of doc/internals/controller.md", WAITS, 1,
-	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0 }) }, { ELR, LED, DOWN } } },
+	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0, 0 }) }, { ELR, LED, DOWN } } },
 	{ "the same when the last leader returns", 2, 2,
-	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0 }) },
-	        { ELR, LED, LOG(CRASHED, 0, 120, { 4, 100 }, { 3, 0 }) } } },
+	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0, 0 }) },
+	        { ELR, LED, LOG(CRASHED, 0, 120, { 4, 100, 0 }, { 3, 0, 0 }) } } },
 	{ "the same when it has nothing left", 1, 1,
-	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0 }) }, { LED, EMPTY(LOST, 0) } } },
-	{ "a lost page cache", WAITS, 0, { { LED, LOG(LOST, 5, 5, { 0, 0 }) }, { DOWN }, { DOWN } } },
+	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0, 0 }) },
+		{ LED, EMPTY(LOST, 0) } } },
+	{ "a lost page cache", WAITS, 0, { { LED, LOG(LOST, 5, 5, { 0, 0, 0 }) }, { DOWN }, { DOWN } } },
 };
 
 /* A log that leaves epoch 0 at offset 5. */
-#define FORK(epoch, high, end) LOG(CRASHED, high, end, { epoch, 5 }, { 0, 0 })
-#define TRUNK LOG(CRASHED, 5, 5, { 0, 0 })
+#define FORK(epoch, high, end) LOG(CRASHED, high, end, { epoch, 5, 0 }, { 0, 0, 0 })
+#define TRUNK LOG(CRASHED, 5, 5, { 0, 0, 0 })
 
 static const struct {
 	const char *name;
@@ -139,7 +134,7 @@ static const struct {
 	{ "and outweigh a third", 0, { { ELR, FORK(1, 5, 9) }, { ELR, FORK(1, 5, 8) }, { ELR, FORK(2, 5, 9) } } },
 	{ "an expired log may be a snapshot", 1, { { ELR, EMPTY(CRASHED, 5) }, { FORK(1, 5, 8) }, { TRUNK } } },
 	{ "or hide a fork", WAITS, { { ELR, EMPTY(CRASHED, 6) }, { FORK(1, 5, 8) }, { TRUNK } } },
-	{ "replicas that lag", 0, { { ELR, LOG(CRASHED, 5, 9, { 1, 5 }) }, { TRUNK }, { EMPTY(LOST, 0) } } },
+	{ "replicas that lag", 0, { { ELR, LOG(CRASHED, 5, 9, { 1, 5, 0 }) }, { TRUNK }, { EMPTY(LOST, 0) } } },
 	{ "an offline replica needs a leader", 0, { { ELR, TRUNK }, { .offline = true }, { TRUNK } } },
 	{ "but may have what a new disk lacks", WAITS, { { LED, EMPTY(LOST, 0) }, { .offline = true }, { TRUNK } } },
 };

@@ -51,7 +51,7 @@ history_of(struct log *l, enum kp_history_kind kind, uint32_t entries_max)
 
 	for (int32_t i = l->start; i < l->end; i++)
 		if (i == l->start || l->epoch[i] != l->epoch[i - 1])
-			l->entry[count++] = (struct kp_epoch){ l->epoch[i], i };
+			l->entry[count++] = (struct kp_epoch){ l->epoch[i], i, 0 };
 	uint32_t skipped = count > entries_max ? count - entries_max : 0;
 	return (struct kp_history){ .kind = kind, .count = count - skipped, .entry = l->entry + skipped,
 		.start = skipped > 0 ? l->entry[skipped].start : l->start, .end = l->end, .own_epoch = INT32_MAX };
@@ -99,7 +99,7 @@ check_logs(struct log *a, struct log *b, int32_t equal)
 	HOLDS(fork.end == (share_a_record ? equal : a->start));
 	HOLDS(fork.epoch == (share_a_record ? a->epoch[equal - 1] : -1));
 	for (int32_t end = 1; end <= a->end; end++)
-		HOLDS(kp_history_contains(other, (struct kp_tip){ a->epoch[end - 1], end }) == (end > b->start && end <= equal));
+		HOLDS(kp_history_contains(other, (struct kp_tip){ a->epoch[end - 1], end, 0 }) == (end > b->start && end <= equal));
 	other.end = below(b->end + 1); /* before some of its entries */
 	int64_t shared = rk_min(equal, other.end);
 	HOLDS(kp_history_fork(history_of(a, KP_HISTORY_LOG, RECORDS_MAX), other).end
@@ -187,8 +187,8 @@ END_TEST
 
 START_TEST(an_epoch_that_was_used_twice_is_not_shared)
 {
-	const struct kp_history early = { KP_HISTORY_LOG, 2, (struct kp_epoch[]){ { 0, 0 }, { 1, 20 } }, .end = 30 };
-	const struct kp_history late = { KP_HISTORY_LOG, 2, (struct kp_epoch[]){ { 0, 0 }, { 1, 100 } }, .end = 110 };
+	const struct kp_history early = { KP_HISTORY_LOG, 2, (struct kp_epoch[]){ { 0, 0, 0 }, { 1, 20, 0 } }, .end = 30 };
+	const struct kp_history late = { KP_HISTORY_LOG, 2, (struct kp_epoch[]){ { 0, 0, 0 }, { 1, 100, 0 } }, .end = 110 };
 
 	ck_assert_int_eq(kp_history_fork(early, late).end, 20);
 	ck_assert_int_eq(kp_history_fork(late, early).end, 20);

@@ -281,19 +281,18 @@ START_TEST(many_wishes_are_one_round)
 }
 END_TEST
 
-START_TEST(the_recovery_point_waits_for_the_epochs)
+START_TEST(kafka_gets_the_epochs_with_the_recovery_point)
 {
 	fill(1, 1);
 	sync_all();
-	ck_assert_int_eq(st_log_recovery_point(x.log), 10);
 	fill(1, 2);
-	st_log_sync(x.log);
-	ck_assert_int_eq(st_log_recovery_point(x.log), 10);
-	posix_pump(&x.w);
+	sync_all();
 	ck_assert_int_eq(st_log_recovery_point(x.log), 20);
-	ck_assert_int_gt(size_of("leader-epoch-checkpoint"), 0);
-	ck_assert_int_eq(st_log_epoch_at(x.log, 9), 1);
-	ck_assert_int_eq(st_log_epoch_at(x.log, 10), 2);
+	ck_assert_int_eq(size_of("leader-epoch-checkpoint"), strlen("0\n2\n1 0\n2 10\n"));
+	fill(1, 0); /* after a rollback of the metadata */
+	sync_all();
+	ck_assert_int_eq(st_log_epoch_at(x.log, 20), 0);
+	ck_assert_int_eq(size_of("leader-epoch-checkpoint"), strlen("0\n1\n0 20\n"));
 }
 END_TEST
 
@@ -1154,7 +1153,7 @@ main(void)
 	tcase_add_test(c, what_is_too_large_for_a_segment_is_spread);
 	tcase_add_test(c, stable_is_what_a_finished_sync_covers);
 	tcase_add_test(c, many_wishes_are_one_round);
-	tcase_add_test(c, the_recovery_point_waits_for_the_epochs);
+	tcase_add_test(c, kafka_gets_the_epochs_with_the_recovery_point);
 	tcase_add_test(c, the_first_batch_of_an_emptied_log_replaces_its_epoch);
 	tcase_add_test(c, recovery_replaces_the_epoch_of_an_emptied_log);
 	tcase_add_test(c, a_failed_sync_breaks_the_log_and_hides_the_tail);

@@ -10,7 +10,7 @@
 
 static struct rk_arena arena;
 static const char *why;
-static struct kp_epoch epoch = { 3, 10 };
+static struct kp_epoch epoch = { 3, 10, 0 };
 static struct st_remote_segment segment = { .partition = { { "t", 1 }, { { 4 } }, 2 }, .id = { { 8 } }, .start = 10,
 	.end = 20, .epochs = { &epoch, 1, 0 } };
 

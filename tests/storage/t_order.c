@@ -5,6 +5,7 @@
 #include "storage/manifest/check.h"
 #include "storage/integrity/damage.h"
 #include "storage/integrity/read_check.h"
+#include "storage/integrity/repair.h"
 #include "storage/log/compact.h"
 #include "storage/log/walk.h"
 #include "tests/storage/log_help.h"
@@ -51,6 +52,19 @@ static void
 restart(void)
 {
 	scratch_stop();
+	scratch_start();
+}
+
+/* As if Kafka had left the folder with this leader-epoch-checkpoint, or with NULL without one. */
+static void
+import_with(const char *text)
+{
+	scratch_stop();
+	ck_assert_int_eq(rk_path_remove(&x.w.env, file_of("../rookery-manifest.0")), RK_OK);
+	ck_assert_int_eq(rk_path_remove(&x.w.env, file_of("../rookery-manifest.1")), RK_OK);
+	const char *path = file_of("leader-epoch-checkpoint");
+	ck_assert_int_eq(text == NULL ? rk_path_remove(&x.w.env, path)
+	    : rk_env_spill(&x.w.env, path, text, (uint32_t)strlen(text)), RK_OK);
 	scratch_start();
 }
 
@@ -488,7 +502,7 @@ START_TEST(the_recovery_point_bounds_the_last_batch)
 }
 END_TEST
 
-/* Even cases recover after a crash. Odd cases rebuild a missing checkpoint after a clean stop. */
+/* Even cases recover after a crash. Odd cases import a folder without leader-epoch-checkpoint. */
 START_TEST(recovery_does_not_adopt_a_damaged_epoch)
 {
 	enum { RAISE = 64, LOWER = 2, LAST = PER_SEGMENT - 1 };
@@ -499,17 +513,13 @@ START_TEST(recovery_does_not_adopt_a_damaged_epoch)
 	} damage[] = { { FIRST, 5, RAISE }, { FIRST, 5, LOWER }, { FIRST, LAST, RAISE }, { FIRST, LAST, LOWER },
 		{ SECOND, 0, RAISE }, { SECOND, 0, LOWER }, { "00000000000000000400.log", LAST, LOWER } };
 	struct st_suspicion suspicion;
-	char path[PATH_MAX];
 
 	spoil(damage[_i / 2].file, damage[_i / 2].batch * EACH + EPOCH_LOW, damage[_i / 2].bits);
 	if (_i % 2 == 0) {
 		scratch_crash();
 		ck_assert(st_dir_take_suspicion(x.dir, &suspicion));
 	} else {
-		ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
-		scratch_stop();
-		ck_assert_int_eq(rk_path_remove(&x.w.env, path), RK_OK);
-		scratch_start();
+		import_with(NULL);
 	}
 	ck_assert_int_eq(st_log_end(x.log), END);
 	ck_assert_int_eq(st_log_last_epoch(x.log), EPOCH);
@@ -542,8 +552,7 @@ START_TEST(producers_are_replayed_from_a_batch_with_a_doubtful_epoch)
 }
 END_TEST
 
-/* The last epoch is right, so only the lookup of an earlier one can notice. */
-START_TEST(the_end_of_an_epoch_is_checked_against_the_batches)
+START_TEST(the_manifest_outweighs_leader_epoch_checkpoint)
 {
 	static const char *const wrong[] = { "0\n2\n3 0\n5 620\n", "0\n3\n3 0\n4 200\n5 620\n", "0\n3\n3 0\n4 601\n5 620\n",
 		"0\n3\n3 0\n4 610\n5 620\n", "0\n3\n1 0\n4 600\n5 620\n", "0\n1\n5 0\n" };
@@ -612,17 +621,13 @@ START_TEST(every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels)
 {
 	int64_t last = END + 2 * _i, end = 2 * END;
 	struct rk_str text = rk_arena_print(&x.arena, "0\n2\n3 0\n4 %" PRId64 "\n", last), got;
-	char path[PATH_MAX];
 	struct st_stamp stamp;
 	struct st_walk walk;
 	struct rk_out out;
 
 	copy_in_epoch(END, last + 2, EPOCH);
 	copy_in_epoch(last + 2, end, EPOCH + 1);
-	ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
-	scratch_stop();
-	ck_assert_int_eq(rk_env_spill(&x.w.env, path, text.at, (uint32_t)text.len), RK_OK);
-	scratch_start();
+	import_with(text.at);
 	ck_assert_int_eq(fetch(last + 1), last);
 	ck_assert_int_eq(st_log_load(x.log, last, end, 1, &x.arena, &got), RK_OK);
 	st_walk_begin(&walk, x.log, end, true);
@@ -638,28 +643,54 @@ END_TEST
 /* A crash after the new segment was made would otherwise leave a remote range with the former epochs. */
 START_TEST(a_tiered_log_forgets_its_epochs_before_it_restarts)
 {
-	bool full = _i == 1;
-
 	x.rules.tiered = true;
-	x.w.fail_on = "leader-epoch-checkpoint";
-	x.w.fail_write_after = full ? 0 : -1;
 	ck_assert_int_eq(mkdir(file_of("00000000000000001000.log"), 0700), 0);
 	ck_assert_int_ne(st_log_restart(x.log, 1000), RK_OK);
-	ck_assert_int_eq(size_of("leader-epoch-checkpoint"), full ? -1 : (int64_t)strlen("0\n0\n"));
+	ck_assert(x.log->entry->epochs.count == 0 && x.dir->manifest->durable >= x.dir->manifest->retracts);
+}
+END_TEST
+
+START_TEST(an_import_rebuilds_epochs_that_the_last_batch_contradicts)
+{
+	copy_in_epoch(END, END + 4, EPOCH + 1);
+	import_with(_i == 0 ? "0\n1\n3 0\n" : _i == 1 ? "0\n2\n3 0\n7 600\n" : "0\n2\n3 0\n4 6");
+	for (int k = 0; k < 2; k++, restart())
+		ck_assert(st_log_epoch_at(x.log, END - 1) == EPOCH && st_log_epoch_at(x.log, END) == EPOCH + 1);
+}
+END_TEST
+
+/* One of the two batches around the beginning of an epoch gets the other's epoch, or the last batch gets a later one.
+ * Even cases recover those batches after a crash. */
+START_TEST(a_damaged_epoch_is_restored_from_the_manifest)
+{
+	static const struct {
+		int32_t batch;
+		uint8_t bits;
+	} damage[] = { { 1, 3 ^ 4 }, { 2, 3 ^ 4 }, { 3, 64 } };
+	int64_t offset = END + 2 * damage[_i / 2].batch;
+
+	copy_in_epoch(END, END + 4, EPOCH);
+	copy_in_epoch(END + 4, END + 8, EPOCH + 1);
+	uint32_t id = st_log_epoch_id(x.log, EPOCH + 1);
+	ck_assert_int_eq(_i < 4 ? st_manifest_commit(x.dir) : st_log_save(x.log), RK_OK);
+	spoil("00000000000000000600.log", damage[_i / 2].batch * EACH + EPOCH_LOW, damage[_i / 2].bits);
+	(_i % 2 == 0 ? scratch_crash : restart)();
+	ck_assert(st_log_epoch_at(x.log, END + 3) == EPOCH && st_log_epoch_at(x.log, END + 4) == EPOCH + 1);
+	ck_assert(id != 0 && st_log_epoch_id(x.log, EPOCH + 1) == id && st_log_last_epoch(x.log) == EPOCH + 1);
+	ck_assert_int_eq(fetch(offset), -1);
+	struct st_damage d = { .segment = END, .pos = (uint32_t)damage[_i / 2].batch * EACH, .len = EACH,
+		.first_offset = offset, .end_offset = offset + 2, .fault = ST_BAD_EPOCH };
+	ck_assert(st_damage_add(x.log, &d));
+	ck_assert_int_eq(st_log_repair_epoch(x.log, &d), RK_OK);
+	ck_assert_int_eq(fetch(offset), offset);
 }
 END_TEST
 
 /* Kafka writes such a file after a folder was copied into a new cluster. */
 START_TEST(a_log_whose_epochs_began_again_keeps_its_checkpoint)
 {
-	static const char text[] = "0\n1\n0 600\n";
-	char path[PATH_MAX];
-
 	copy_in_epoch(END, END + 2, 0);
-	ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
-	scratch_stop();
-	ck_assert_int_eq(rk_env_spill(&x.w.env, path, text, sizeof text - 1), RK_OK);
-	scratch_start();
+	import_with("0\n1\n0 600\n");
 	ck_assert_int_eq(st_log_epoch_at(x.log, END), 0);
 }
 END_TEST
@@ -716,11 +747,13 @@ main(void)
 	tcase_add_test(t, a_fetch_from_a_gap_sends_the_scrub_to_the_damaged_segment);
 	tcase_add_test(t, producers_are_replayed_from_a_batch_with_a_doubtful_epoch);
 	tcase_add_loop_test(t, recovery_does_not_adopt_a_damaged_epoch, 0, 14);
-	tcase_add_loop_test(t, the_end_of_an_epoch_is_checked_against_the_batches, 0, 6);
+	tcase_add_loop_test(t, the_manifest_outweighs_leader_epoch_checkpoint, 0, 6);
 	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
 	tcase_add_loop_test(t, a_damaged_last_offset_does_not_replace_the_checkpoint, 0, 3);
 	tcase_add_loop_test(t, every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels, 15, 19);
-	tcase_add_loop_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts, 0, 2);
+	tcase_add_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts);
+	tcase_add_loop_test(t, an_import_rebuilds_epochs_that_the_last_batch_contradicts, 0, 3);
+	tcase_add_loop_test(t, a_damaged_epoch_is_restored_from_the_manifest, 0, 6);
 	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
 	tcase_add_test(t, a_truncation_survives_a_damaged_index_entry);
 	suite_add_tcase(s, t);

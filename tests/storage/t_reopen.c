@@ -649,24 +649,6 @@ START_TEST(a_restart_needs_no_room_for_its_start)
 }
 END_TEST
 
-START_TEST(a_sync_installs_no_incomplete_epoch_checkpoint)
-{
-	struct st_epochs stored = {0};
-
-	fill(10);
-	sync_all();
-	st_log_note_epoch(lg, 2, 10);
-	st_log_sync_files(lg);
-	ck_assert(lg->sync != NULL && lg->sync->epochs);
-	sim_disk_faults(disk)->enospc = ALWAYS;
-	ok(st_log_save_epochs(lg, 10));
-	sync_all();
-	ok(st_log_load_epochs(lg, &stored));
-	ck_assert_int_eq(st_epochs_at(&stored, 0), 1);
-	st_epochs_free(&stored);
-}
-END_TEST
-
 int
 main(void)
 {
@@ -696,7 +678,6 @@ main(void)
 	tcase_add_test(c, a_restart_needs_no_room_for_preallocation);
 	tcase_add_test(c, a_restart_waits_for_room_in_the_manifest);
 	tcase_add_test(c, a_restart_needs_no_room_for_its_start);
-	tcase_add_test(c, a_sync_installs_no_incomplete_epoch_checkpoint);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -303,6 +303,7 @@ START_TEST(with_write_caching_the_bound_is_larger)
 	g.rules.cached = true;
 	g.value_bytes = VALUE_MAX;
 	make_logs(2);
+	produce(2, 2 * VALUE_MAX); /* the manifest lists their first leader epoch */
 	g.syncs = 0;
 	produce(2, ST_CYCLE_CACHED * LIMIT / 2 * 9 / 10); /* the first of two logs is due after half a cycle */
 	ck_assert_uint_eq(g.syncs, 0);

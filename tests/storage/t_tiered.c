@@ -2,7 +2,6 @@
 #include "protocol/batch.h"
 #include "storage/integrity/aside.h"
 #include "storage/log/log_in.h"
-#include "storage/recovery/epochs_check.h"
 #include "tests/claim.h"
 #include "tests/sim/world/world.h"
 

@@ -114,7 +114,7 @@ END_TEST
 
 START_TEST(a_segment_never_returns_to_an_earlier_state)
 {
-	struct st_remote_segment s = started(0, 10, EPOCHS({ 0, 0 }));
+	struct st_remote_segment s = started(0, 10, EPOCHS({ 0, 0, 0 }));
 
 	record(s, ST_DELETE_FINISHED, 1, false);
 	ck_assert_int_eq(state_of(s), ST_COPY_STARTED);
@@ -130,7 +130,7 @@ END_TEST
 
 START_TEST(a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart)
 {
-	struct st_remote_segment s = copied(0, 10, EPOCHS({ 0, 0 }));
+	struct st_remote_segment s = copied(0, 10, EPOCHS({ 0, 0, 0 }));
 
 	record((struct st_remote_segment){ .partition = partition }, ST_DELETE_FINISHED, 20, false);
 	ck_assert(st_catalog_load(&catalog, st_catalog_save(&catalog, &arena)));
@@ -143,61 +143,61 @@ END_TEST
 
 START_TEST(remote_segments_correct_an_outdated_epoch_checkpoint)
 {
-	(void)copied(0, 14, EPOCHS({ 0, 0 }, { 2, 11 }));
-	(void)copied(14, 21, EPOCHS({ 2, 14 }));
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 21 })), "0-14@2 14-21@2 21");
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 3, 21 })), "0-11@2 21"); /* another history */
+	(void)copied(0, 14, EPOCHS({ 0, 0, 0 }, { 2, 11, 0 }));
+	(void)copied(14, 21, EPOCHS({ 2, 14, 0 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0, 0 }, { 2, 21, 0 })), "0-14@2 14-21@2 21");
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0, 0 }, { 3, 21, 0 })), "0-11@2 21"); /* another history */
 }
 END_TEST
 
 START_TEST(a_corrected_checkpoint_keeps_the_records_before_a_hole)
 {
-	(void)copied(0, 10, EPOCHS({ 0, 0 }));
-	(void)copied(14, 21, EPOCHS({ 2, 14 }));
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 21 })), "0-10@0 14-21@2 21");
+	(void)copied(0, 10, EPOCHS({ 0, 0, 0 }));
+	(void)copied(14, 21, EPOCHS({ 2, 14, 0 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0, 0 }, { 2, 21, 0 })), "0-10@0 14-21@2 21");
 }
 END_TEST
 
 START_TEST(a_corrected_checkpoint_still_excludes_abandoned_records)
 {
-	(void)copied(0, 10, EPOCHS({ 0, 0 }));
-	(void)copied(5, 12, EPOCHS({ 1, 5 }));
-	(void)copied(10, 21, EPOCHS({ 2, 10 }, { 4, 15 }));
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 10 }, { 4, 21 })), "0-10@0 10-21@4 21");
+	(void)copied(0, 10, EPOCHS({ 0, 0, 0 }));
+	(void)copied(5, 12, EPOCHS({ 1, 5, 0 }));
+	(void)copied(10, 21, EPOCHS({ 2, 10, 0 }, { 4, 15, 0 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0, 0 }, { 2, 10, 0 }, { 4, 21, 0 })), "0-10@0 10-21@4 21");
 }
 END_TEST
 
 START_TEST(a_segment_with_both_epochs_outweighs_a_higher_abandoned_one)
 {
-	(void)copied(0, 8, EPOCHS({ 0, 0 }));
-	(void)copied(5, 12, EPOCHS({ 1, 5 }));
-	(void)copied(8, 21, EPOCHS({ 0, 8 }, { 2, 10 }));
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 21 })), "0-8@0 8-21@2 21");
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 2, 21 })), "0-8@0 8-21@2 21");
+	(void)copied(0, 8, EPOCHS({ 0, 0, 0 }));
+	(void)copied(5, 12, EPOCHS({ 1, 5, 0 }));
+	(void)copied(8, 21, EPOCHS({ 0, 8, 0 }, { 2, 10, 0 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0, 0 }, { 2, 21, 0 })), "0-8@0 8-21@2 21");
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 2, 21, 0 })), "0-8@0 8-21@2 21");
 }
 END_TEST
 
 START_TEST(abandoned_records_fill_no_hole)
 {
-	(void)copied(0, 18, EPOCHS({ 0, 0 }));
-	(void)copied(15, 21, EPOCHS({ 4, 15 }));
-	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 10 }, { 4, 21 })), "0-10@0 15-21@4 21");
+	(void)copied(0, 18, EPOCHS({ 0, 0, 0 }));
+	(void)copied(15, 21, EPOCHS({ 4, 15, 0 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0, 0 }, { 2, 10, 0 }, { 4, 21, 0 })), "0-10@0 15-21@4 21");
 }
 END_TEST
 
 START_TEST(a_segment_across_the_local_start_corrects_the_checkpoint)
 {
-	(void)copied(0, 10, EPOCHS({ 0, 0 }));
-	(void)copied(10, 14, EPOCHS({ 1, 10 }));
-	(void)copied(14, 30, EPOCHS({ 2, 14 }));
-	ck_assert_str_eq(chain_of(0, 21, 30, EPOCHS({ 0, 0 }, { 2, 21 })), "0-10@0 10-14@1 14-30@2 30");
+	(void)copied(0, 10, EPOCHS({ 0, 0, 0 }));
+	(void)copied(10, 14, EPOCHS({ 1, 10, 0 }));
+	(void)copied(14, 30, EPOCHS({ 2, 14, 0 }));
+	ck_assert_str_eq(chain_of(0, 21, 30, EPOCHS({ 0, 0, 0 }, { 2, 21, 0 })), "0-10@0 10-14@1 14-30@2 30");
 }
 END_TEST
 
 START_TEST(invalid_records_are_skipped)
 {
-	(void)started(10, 10, EPOCHS({ 0, 0 }));
-	(void)started(0, 10, EPOCHS({ 0, 5 }, { 1, 2 }));
+	(void)started(10, 10, EPOCHS({ 0, 0, 0 }));
+	(void)started(0, 10, EPOCHS({ 0, 5, 0 }, { 1, 2, 0 }));
 	record((struct st_remote_segment){ .partition.topic = rk_lit("../t") }, ST_COPY_FINISHED, 1, false);
 	ck_assert(catalog.invalid_records == 3 && catalog.position[0].next == 3 && catalog.histories.count == 0);
 }
@@ -205,13 +205,13 @@ END_TEST
 
 START_TEST(a_snapshot_is_loaded_whole_or_not_at_all)
 {
-	(void)copied(0, 10, EPOCHS({ 0, 0 }, { 3, 4 }));
-	(void)started(10, 20, EPOCHS({ 3, 10 }));
+	(void)copied(0, 10, EPOCHS({ 0, 0, 0 }, { 3, 4, 0 }));
+	(void)started(10, 20, EPOCHS({ 3, 10, 0 }));
 	struct rk_str saved = st_catalog_save(&catalog, &arena);
 	for (int32_t len = 0; len < saved.len; len++)
 		ck_assert(!st_catalog_load(&catalog, (struct rk_str){ saved.at, len }) && catalog.entries.count == 0);
 	ck_assert(st_catalog_load(&catalog, saved) && catalog.position[0].next == 3);
-	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0 }, { 3, 4 })), "0-10@3 10");
+	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0, 0 }, { 3, 4, 0 })), "0-10@3 10");
 }
 END_TEST
 
@@ -228,13 +228,13 @@ mark(enum st_remote_mark kind, uint8_t token, int64_t generation, int64_t event_
 START_TEST(a_replacement_needs_only_the_offsets_that_no_earlier_segment_has)
 {
 	struct st_remote_segment s = { .partition = partition, .id = { { 0xff } }, .start = 15, .end = 35,
-		.epochs = EPOCHS({ 0, 15 }), .bytes = 1000, .event_ms = 1 };
+		.epochs = EPOCHS({ 0, 15, 0 }), .bytes = 1000, .event_ms = 1 };
 
-	copied(0, 15, EPOCHS({ 0, 0 }));
-	copied(10, 30, EPOCHS({ 0, 10 }));
+	copied(0, 15, EPOCHS({ 0, 0, 0 }));
+	copied(10, 30, EPOCHS({ 0, 10, 0 }));
 	record(s, ST_COPY_STARTED, 1, false);
 	record(s, ST_COPY_FINISHED, 1, false);
-	ck_assert_str_eq(chain_of(0, 0, 40, EPOCHS({ 0, 0 })), "0-15@0 15-35@0 35");
+	ck_assert_str_eq(chain_of(0, 0, 40, EPOCHS({ 0, 0, 0 })), "0-15@0 15-35@0 35");
 }
 END_TEST
 
@@ -265,7 +265,7 @@ END_TEST
 START_TEST(a_large_snapshot_is_encoded_in_bounded_steps)
 {
 	enum { SEGMENTS = 100000, STEP = 1000 };
-	struct st_remote_segment s = { .partition = partition, .end = 1, .epochs = EPOCHS({ 0, 0 }), .bytes = 1000 };
+	struct st_remote_segment s = { .partition = partition, .end = 1, .epochs = EPOCHS({ 0, 0, 0 }), .bytes = 1000 };
 	struct st_catalog_writer w;
 	uint32_t steps = 1;
 
@@ -285,14 +285,14 @@ END_TEST
 
 START_TEST(the_copied_end_falls_when_a_segment_is_deleted)
 {
-	struct st_remote_segment first = copied(0, 10, EPOCHS({ 0, 0 }));
+	struct st_remote_segment first = copied(0, 10, EPOCHS({ 0, 0, 0 }));
 
-	(void)copied(10, 20, EPOCHS({ 0, 10 }));
-	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0 })), "0-10@0 10-20@0 20");
+	(void)copied(10, 20, EPOCHS({ 0, 10, 0 }));
+	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0, 0 })), "0-10@0 10-20@0 20");
 	record(first, ST_DELETE_STARTED, 2, true);
-	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0 })), "10-20@0 0");
-	(void)copied(0, 13, EPOCHS({ 0, 0 }));
-	ck_assert_str_eq(chain_of(5, 5, 25, EPOCHS({ 0, 5 })), "5-13@0 13-20@0 20");
+	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0, 0 })), "10-20@0 0");
+	(void)copied(0, 13, EPOCHS({ 0, 0, 0 }));
+	ck_assert_str_eq(chain_of(5, 5, 25, EPOCHS({ 0, 5, 0 })), "5-13@0 13-20@0 20");
 }
 END_TEST
 
@@ -310,48 +310,48 @@ readable_start(int64_t end, struct st_epochs epochs)
 START_TEST(the_uploaders_log_start_counts_only_in_its_lineage)
 {
 	struct st_remote_segment s = { .partition = partition, .id = { { 7 } }, .start = 10, .end = 20, .log_start = 14,
-		.epochs = EPOCHS({ 0, 14 }) };
+		.epochs = EPOCHS({ 0, 14, 0 }) };
 
 	record(s, ST_COPY_STARTED, 1, false);
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 })), 0);
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 })), 0);
 	record(s, ST_COPY_FINISHED, 1, false);
 	ck_assert(st_catalog_load(&catalog, st_catalog_save(&catalog, &arena)));
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 })), 14);
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 }, { 1, 16 })), 14);
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 }, { 1, 8 })), 0);
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 2, 20 })), 0); /* epoch 0 is only a guess */
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 })), 14);
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 1, 16, 0 })), 14);
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 1, 8, 0 })), 0);
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 2, 20, 0 })), 0); /* epoch 0 is only a guess */
 	ck_assert_uint_eq(chain.count, 1);
-	(void)copied(10, 18, EPOCHS({ 0, 10 }, { 1, 12 }));
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 }, { 1, 18 })), 0); /* outdated checkpoints */
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 }, { 2, 18 })), 0);
+	(void)copied(10, 18, EPOCHS({ 0, 10, 0 }, { 1, 12, 0 }));
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 1, 18, 0 })), 0); /* outdated checkpoints */
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 2, 18, 0 })), 0);
 	s.id.id[0]++;
-	s.epochs = EPOCHS({ 3, 14 });
+	s.epochs = EPOCHS({ 3, 14, 0 });
 	record(s, ST_COPY_STARTED, 1, false);
 	record(s, ST_COPY_FINISHED, 1, false);
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0 }, { 3, 10 }, { 4, 20 })), 0); /* from before a truncation */
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 3, 10, 0 }, { 4, 20, 0 })), 0); /* before a truncation */
 }
 END_TEST
 
 START_TEST(another_lineage_counts_only_up_to_the_divergence)
 {
 	for (int64_t i = 0; i < 40; i += 10)
-		(void)copied(i, i + 10, EPOCHS({ 0, i }));
-	ck_assert_str_eq(chain_of(0, 0, 15, EPOCHS({ 0, 0 })), "0-10@0 10-15@0 10");
-	ck_assert_str_eq(chain_of(0, 12, 45, EPOCHS({ 0, 0 }, { 1, 15 })), "0-10@0 10-15@0 12");
-	(void)copied(10, 20, EPOCHS({ 0, 10 }, { 1, 15 }));
-	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 0, 0 }, { 1, 15 })), "0-10@0 10-20@1 20");
-	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 0, 0 })), "0-10@0 10-20@0 20-30@0 30-40@0 40");
-	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 2, 0 })), "0");
+		(void)copied(i, i + 10, EPOCHS({ 0, i, 0 }));
+	ck_assert_str_eq(chain_of(0, 0, 15, EPOCHS({ 0, 0, 0 })), "0-10@0 10-15@0 10");
+	ck_assert_str_eq(chain_of(0, 12, 45, EPOCHS({ 0, 0, 0 }, { 1, 15, 0 })), "0-10@0 10-15@0 12");
+	(void)copied(10, 20, EPOCHS({ 0, 10, 0 }, { 1, 15, 0 }));
+	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 0, 0, 0 }, { 1, 15, 0 })), "0-10@0 10-20@1 20");
+	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 0, 0, 0 })), "0-10@0 10-20@0 20-30@0 30-40@0 40");
+	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 2, 0, 0 })), "0");
 }
 END_TEST
 
 START_TEST(lost_epochs_are_recovered_from_the_segments)
 {
-	(void)copied(0, 10, EPOCHS({ 0, 0 }));
-	(void)copied(10, 20, EPOCHS({ 0, 10 }));
-	(void)copied(10, 20, EPOCHS({ 0, 10 }, { 1, 15 }));
-	(void)copied(20, 30, EPOCHS({ 1, 20 }));
-	ck_assert_str_eq(chain_of(0, 30, 35, EPOCHS({ 2, 30 })), "0-10@0 10-20@1 20-30@1 30");
+	(void)copied(0, 10, EPOCHS({ 0, 0, 0 }));
+	(void)copied(10, 20, EPOCHS({ 0, 10, 0 }));
+	(void)copied(10, 20, EPOCHS({ 0, 10, 0 }, { 1, 15, 0 }));
+	(void)copied(20, 30, EPOCHS({ 1, 20, 0 }));
+	ck_assert_str_eq(chain_of(0, 30, 35, EPOCHS({ 2, 30, 0 })), "0-10@0 10-20@1 20-30@1 30");
 }
 END_TEST
 
@@ -365,7 +365,7 @@ count_batch(void *count, const uint8_t *head, uint32_t pos)
 
 START_TEST(the_verifier_finds_every_flipped_bit_in_pieces_of_any_size)
 {
-	struct st_remote_segment s = { .partition = partition, .end = 1, .epochs = EPOCHS({ 0, 0 }), .bytes = 1000 };
+	struct st_remote_segment s = { .partition = partition, .end = 1, .epochs = EPOCHS({ 0, 0, 0 }), .bytes = 1000 };
 	struct rk_str batch = batch_of(&(struct st_remote_record){ .segment = s });
 
 	for (int32_t bit = -batch.len; bit < 8 * batch.len; bit++) {
@@ -390,7 +390,7 @@ removes(int32_t epoch, int64_t end, int64_t event_ms)
 
 	ck_assert_ptr_null(st_restore_point_parse(st_restore_point_write(&written, &arena), &arena, &point));
 	return st_restore_point_removes(&point,
-	    &(struct st_remote_segment){ .end = end, .event_ms = event_ms, .epochs = EPOCHS({ epoch, 0 }) });
+	    &(struct st_remote_segment){ .end = end, .event_ms = event_ms, .epochs = EPOCHS({ epoch, 0, 0 }) });
 }
 
 static int64_t
@@ -416,8 +416,8 @@ START_TEST(a_late_branch_is_void_and_the_current_one_bounds_every_epoch)
 	const struct st_branch *b = st_catalog_history(&catalog, partition.topic_id, 0)->branch;
 	for (int32_t epoch = 0; epoch <= 5; epoch++)
 		ck_assert_int_eq(st_kept_tip(&(struct st_kept){ .branch = b },
-		    &(struct st_remote_segment){ .end = 1000, .epochs = EPOCHS({ epoch, 0 }) }).end, end[epoch]);
-	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10 }, { 2, 20 }));
+		    &(struct st_remote_segment){ .end = 1000, .epochs = EPOCHS({ epoch, 0, 0 }) }).end, end[epoch]);
+	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10, 0 }, { 2, 20, 0 }));
 	struct kp_tip tip = st_kept_tip(&(struct st_kept){ .branch = b }, &s);
 	ck_assert(tip.epoch == 1 && tip.end == 15);
 }
@@ -432,8 +432,8 @@ START_TEST(a_branch_has_the_text_that_earlier_releases_have_stored)
 	struct st_branch *b = st_branch_parse(text);
 
 	ck_assert(b != NULL && rk_str_eq(st_branch_write(b, &arena), text));
-	ck_assert(kp_history_contains(st_branch_history(b), (struct kp_tip){ 3, 17 }));
-	ck_assert(!kp_history_contains(st_branch_history(b), (struct kp_tip){ 1, 16 }));
+	ck_assert(kp_history_contains(st_branch_history(b), (struct kp_tip){ 3, 17, 0 }));
+	ck_assert(!kp_history_contains(st_branch_history(b), (struct kp_tip){ 1, 16, 0 }));
 	rk_mem_put(b);
 }
 END_TEST
@@ -443,7 +443,7 @@ END_TEST
 static bool
 ends_at(struct st_kept kept, int32_t epoch, int64_t end)
 {
-	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10 }, { 7, 20 }));
+	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10, 0 }, { 7, 20, 0 }));
 
 	s.event_ms = 1000;
 	struct kp_tip tip = st_kept_tip(&kept, &s);

@@ -75,7 +75,7 @@ record_anything(void)
 	struct st_remote_stamp stamp = { .metadata_offset = 1 + below(50), .untiered = below(3) == 0 };
 	enum st_remote_state state = ids == 0 ? ST_COPY_STARTED : (enum st_remote_state)below(4);
 	uint8_t id = state == ST_COPY_STARTED ? ++ids : (uint8_t)(ids - below(below(2) ? ids : 1));
-	struct kp_epoch epoch = { 0, below(20) };
+	struct kp_epoch epoch = { 0, below(20), 0 };
 	struct st_remote_segment s = { .partition.index = id % PARTITIONS, .id = { { id } }, .start = epoch.start,
 		.end = epoch.start + 1 + below(20), .epochs = { &epoch, 1, 0 }, .state = state, .event_ms = below(100) };
 	char bytes[ST_NOTE_BYTES];
@@ -161,7 +161,7 @@ START_TEST(kafka_sees_no_finished_segment_inside_a_later_copy)
 	for (uint8_t i = 0; i < rk_countof(range); i++)
 		for (enum st_remote_state state = ST_COPY_STARTED; state <= ST_COPY_FINISHED; state++)
 			record((struct st_remote_segment){ .id = { { i, 1 } }, .start = range[i][0], .end = range[i][1], .state = state,
-			    .event_ms = i, .epochs = { &(struct kp_epoch){ 0, range[i][0] }, 1, 0 } }, (struct st_remote_stamp){ 0 });
+			    .event_ms = i, .epochs = { &(struct kp_epoch){ 0, range[i][0], 0 }, 1, 0 } }, (struct st_remote_stamp){ 0 });
 	write_checkpoint(0);
 	st_catalog_restart_shard(&reader, 0, leader.shard->checkpoint_start);
 	catch_up(&reader, note_finished, &finished);

@@ -47,7 +47,7 @@ START_TEST(a_log_looks_expired_only_if_the_catalog_reaches_its_end)
 	struct tier_facts f = without_files(1);
 
 	f.knowledge = TIER_LOADED;
-	f.stored = (struct kp_tip){ -1, 0 };
+	f.stored = (struct kp_tip){ -1, 0 , 0};
 	f.catalog_end = 10;
 	ck_assert_int_eq(tier_decide(&f), TIER_LEARNING);
 	f.catalog_end = 15;
@@ -73,7 +73,7 @@ START_TEST(a_restore_that_the_cluster_metadata_lacks_replaces_no_records)
 	const struct st_branch restored = tier_restored_branch(3, f.stored, 0);
 
 	f.branch = &restored;
-	f.log = (struct kp_tip){ 2, 20 };
+	f.log = (struct kp_tip){ 2, 20, 0 };
 	ck_assert(tier_state_serves(tier_decide(&f)));
 	f.restore_epoch = 3;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);

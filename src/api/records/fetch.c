@@ -361,7 +361,7 @@ judge(struct want *w, struct api_fetch_place *at)
 	if (err == RK_OK && core_truncation_hides(p))
 		err = RK_NOT_LEADER_OR_FOLLOWER;
 	if (err == RK_OK)
-		err = api_fetch_place(p, w->offset, w->last_epoch, at);
+		err = api_fetch_place(p, (struct kp_tip){ w->last_epoch, w->offset, 0 }, at);
 	if (err == RK_OFFSET_OUT_OF_RANGE && w->offset >= at->start && !knows_end(w))
 		err = RK_NOT_LEADER_OR_FOLLOWER;
 	return err == RK_OK && w->fetch->committed && stable_offset_unknown(p, at->log) ? RK_OFFSET_NOT_AVAILABLE : err;

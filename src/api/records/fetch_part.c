@@ -7,21 +7,18 @@ typedef struct kp_fetch_res_responses topic_out;
 typedef struct kp_fetch_res_responses_partitions part_out;
 
 enum rk_err
-api_fetch_place(struct core_partition *p, int64_t offset, int32_t last_epoch, struct api_fetch_place *at)
+api_fetch_place(struct core_partition *p, struct kp_tip reader, struct api_fetch_place *at)
 {
 	*at = (struct api_fetch_place){.epoch = -1, .epoch_end = -1};
 	if (core_open(p, &at->log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
-	if (last_epoch > p->leader_epoch && core_require_log_epoch(p))
+	if (reader.epoch > p->leader_epoch && core_require_log_epoch(p))
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	struct core_log_view view = core_log_view(p);
 	at->start = view.start;
 	at->end = view.end;
-	enum rk_err err = core_reconcile_fetch(&view, p->leader_epoch, offset, last_epoch, &at->epoch, &at->epoch_end);
-	/* If this log has the fetcher's last batch after all, its leader epoch checkpoint is wrong. */
-	if (err == RK_OK && at->epoch_end >= 0 && at->log != NULL
-	    && (err = st_log_confirm_epoch(at->log, offset, last_epoch, last_epoch)) == RK_OK)
-		err = core_reconcile_fetch(&view, p->leader_epoch, offset, last_epoch, &at->epoch, &at->epoch_end);
+	enum rk_err err = core_reconcile_fetch(&view, p->leader_epoch, reader.end, reader.epoch,
+	    core_epoch_is_reused(p, reader), &at->epoch, &at->epoch_end);
 	return err == RK_OK || err == RK_OFFSET_OUT_OF_RANGE ? err : RK_KAFKA_STORAGE_ERROR;
 }
 

@@ -2,6 +2,7 @@
  * alike. */
 #ifndef API_FETCH_PART_H
 #define API_FETCH_PART_H
+#include "protocol/history.h"
 #include "protocol/gen/fetch.h"
 #include "src/api/api.h"
 #include "src/core/core.h"
@@ -17,8 +18,7 @@ struct api_fetch_place {
 
 /* Kafka's checks of an offset and the epoch of the record before it (-1: not told), which open the log:
  * RK_OFFSET_OUT_OF_RANGE, RK_KAFKA_STORAGE_ERROR. That the logs differ is no error. */
-rk_must_use enum rk_err api_fetch_place(struct core_partition *, int64_t offset, int32_t last_epoch,
-    struct api_fetch_place *);
+rk_must_use enum rk_err api_fetch_place(struct core_partition *, struct kp_tip reader, struct api_fetch_place *);
 /* An answer before there is anything to say. */
 void api_fetch_blank(struct kp_fetch_res_responses_partitions *, int32_t index);
 /* False: a worker is reading or checking the records, and the partition's readers are woken afterwards. check_budget

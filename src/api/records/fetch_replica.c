@@ -53,9 +53,7 @@ judge(struct core_feed *f, struct look *l)
 	if (l->err == RK_OK && core_set_find(p->set, f->session->replica) == NULL)
 		l->err = f->leader_epoch >= 0 ? RK_UNKNOWN_LEADER_EPOCH : RK_NOT_LEADER_OR_FOLLOWER;
 	if (l->err == RK_OK)
-		l->err = api_fetch_place(p, f->offset, f->last_epoch, &l->from);
-	if (l->err == RK_OK && core_doubts_follower(p, f, l->from.epoch, l->from.epoch_end))
-		l->err = RK_KAFKA_STORAGE_ERROR;
+		l->err = api_fetch_place(p, (struct kp_tip){ f->last_epoch, f->offset, f->last_epoch_id }, &l->from);
 	if (l->err == RK_OK && core_mirror_incomparable(p, f->offset, f->last_epoch)) {
 		l->from.epoch = f->last_epoch;
 		l->from.epoch_end = l->from.start;
@@ -315,6 +313,7 @@ note(struct core_feed_session *s, struct rk_uuid id, struct rk_str name, const p
 	f->max_bytes = in->partition_max_bytes;
 	f->leader_epoch = (int32_t)rk_max(in->current_leader_epoch, -1);
 	f->last_epoch = in->last_fetched_epoch;
+	f->last_epoch_id = in->last_epoch_id;
 	heard(s, f, before_ms);
 }
 

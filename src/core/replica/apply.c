@@ -3,12 +3,10 @@
 #include "base/formats/clock.h"
 #include "src/core/broker.h"
 #include "src/core/inside.h"
-#include "src/core/partition/cold.h"
 #include "src/core/replication/follow.h"
 #include "src/meta/configs.h"
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
-#include "storage/recovery/epochs_check.h"
 
 enum { CUTS_MS = 50 };
 
@@ -41,9 +39,6 @@ probe(void *arg, enum core_probe what, int64_t offset)
 		return p->log == NULL ? -1 : st_log_record_epoch(p->log);
 	case CORE_EPOCH_AT:
 		return st_log_epoch_at(p->log, offset);
-	case CORE_BEFORE_DOUBTFUL:
-	case CORE_BEFORE_PLAUSIBLE:
-		return st_log_before_doubtful_epoch(p->log, offset, what == CORE_BEFORE_DOUBTFUL ? INT32_MAX : p->leader_epoch);
 	case CORE_END_BELOW:
 		return st_log_end_below(p->log, &offset) == RK_OK ? offset : -1;
 	case CORE_MAY_HAVE_MARKER:
@@ -61,8 +56,6 @@ probe(void *arg, enum core_probe what, int64_t offset)
 		return st_log_written_ms(p->log);
 	case CORE_RETENTION_SINCE:
 		return meta_delete_retention_since_ms(c->image);
-	case CORE_COLD:
-		return core_is_cold(p);
 	case CORE_BUSY:
 		break;
 	}

@@ -40,7 +40,6 @@ struct core_following {
 	/* The leader epoch in which each was verified, or -1. */
 	int32_t start_epoch;    /* the log start hides none of the leader's records */
 	int32_t tail_epoch;     /* fetches compare the uncommitted records */
-	int32_t checked_epoch;  /* the last batch agrees with leader-epoch-checkpoint */
 	bool lacks_producers;   /* if the log is empty, it asks for the leader's before it fetches */
 	int64_t former_high;    /* a log that this one replaces was committed up to here; 0: there is none */
 	struct core_copy {      /* a copy from an empty log; zero: there is none */
@@ -70,8 +69,6 @@ enum core_probe {
 	CORE_LAST_EPOCH,       /* st_log_last_epoch */
 	CORE_RECORD_EPOCH,     /* st_log_record_epoch */
 	CORE_EPOCH_AT,         /* st_log_epoch_at the offset */
-	CORE_BEFORE_DOUBTFUL,  /* st_log_before_doubtful_epoch at the offset, for a batch of any epoch */
-	CORE_BEFORE_PLAUSIBLE, /* the same for a batch of at most the leader epoch */
 	CORE_END_BELOW,        /* st_log_end_below the offset; -1: unreadable */
 	CORE_MAY_HAVE_MARKER,  /* from the offset on */
 	CORE_TOPIC_DELETES,    /* the topic's retention, or an earlier DeleteRecords, explains the loss of all its records */
@@ -80,7 +77,6 @@ enum core_probe {
 	CORE_LAST_TIMESTAMP,   /* of the last segment */
 	CORE_WRITTEN_DATE,     /* of its file; -1: unknown */
 	CORE_RETENTION_SINCE,  /* meta_delete_retention_since_ms */
-	CORE_COLD,             /* reading the log opens files */
 	CORE_BUSY,             /* replicas have waited long enough for the disk in this iteration of the event loop */
 };
 
@@ -128,7 +124,7 @@ enum core_rewind_kind {
 	CORE_REBUILD,    /* the offsets from remote_start to offset, if any, are in remote storage */
 	CORE_RECOPY,     /* compaction may have passed this follower */
 };
-enum { CORE_VERIFIES_START = 1, CORE_VERIFIES_TAIL = 2, CORE_VERIFIES_EPOCH = 4 };
+enum { CORE_VERIFIES_START = 1, CORE_VERIFIES_TAIL = 2 };
 
 struct core_rewind {
 	enum core_rewind_kind kind;
@@ -154,17 +150,16 @@ struct core_event {
 		CORE_ON_REFILL_TIMER,   /* in_isr, in_elr, reported_lost */
 		CORE_ON_REPLACED,       /* it takes the place of an incomplete replica, whose high watermark was high */
 		/* Leader epochs */
-		CORE_ON_EPOCH_NEEDED,   /* epoch, confirmed */
+		CORE_ON_EPOCH_NEEDED,   /* epoch */
 		CORE_ON_NO_RAISE,       /* the controller cannot raise leader epochs */
-		CORE_ON_DOUBTFUL_FETCH, /* a follower shares a batch that the leader's checkpoint mislabels: doubt */
 		/* A mirror's truncation */
 		CORE_ON_READ,           /* by a consumer; err: of opening the log */
 		CORE_ON_TRUNCATION_DUE, /* err: likewise */
 		CORE_ON_TRUNCATED,      /* err */
 		/* Following */
 		CORE_ON_FOLLOW,         /* a partition record: fresh, rejoins */
-		CORE_ON_FETCH_DUE,      /* the partition is about to be named in a fetch: confirmed */
-		CORE_ON_OUT_OF_RANGE,   /* sent_epoch, confirmed */
+		CORE_ON_FETCH_DUE,      /* the partition is about to be named in a fetch */
+		CORE_ON_OUT_OF_RANGE,   /* sent_epoch */
 		CORE_ON_DIVERGED,       /* the same; epoch and offset: the diverging epoch and its end; leader_start */
 		CORE_ON_SERVED,         /* offset: the base of the first batch, or -1; leader_start, high, batches */
 		CORE_ON_PROGRESS,       /* the response is taken in. offset: the log's previous end; high, cleaned */
@@ -180,7 +175,6 @@ struct core_event {
 	int32_t sent_epoch; /* the last fetched epoch of the request */
 	enum rk_err err;
 	enum core_health health;
-	bool confirmed;     /* the event is repeated after CORE_CONFIRM_EPOCH */
 	bool fresh;         /* the leader epoch is new */
 	bool in_isr, in_elr, rejoins, producers;
 	bool reported_lost; /* the metadata has the replica in the LOST directory, or has no directories */
@@ -198,11 +192,6 @@ struct core_event {
 			bool untouched;       /* the broker is starting, and has not opened the log */
 			bool accepted, accepted_if_replicated; /* by rookery storage accept-log-loss */
 		} missing;
-		struct core_doubt {
-			int64_t follower_end, batch_end, electable_end;
-			bool diverges, same_batch, follower_electable;
-			bool served;          /* readers accept the batch */
-		} doubt;
 	};
 };
 
@@ -212,8 +201,6 @@ struct core_decision {
 	enum core_action {
 		CORE_PROCEED,        /* with what the event announced, if anything: fetch, append, serve */
 		CORE_WAIT,           /* do not, and try again after wait_ms, or else after the backoff for err */
-		CORE_WAIT_INELIGIBLE, /* the same, until the batch at offset may be dropped */
-		CORE_CONFIRM_EPOCH,  /* st_log_confirm_epoch at offset, up to epoch; then repeat the event */
 		CORE_RAISE_EPOCH,    /* wait, and ask the controller for min_epoch */
 		CORE_REWIND,         /* rewind */
 		/* Following */
@@ -235,7 +222,6 @@ struct core_decision {
 	} action;
 	struct core_rewind rewind;
 	int64_t offset, wait_ms;
-	int32_t epoch;
 	enum rk_err err;
 };
 
@@ -247,11 +233,11 @@ struct core_decision core_replica_step(struct core_status *, struct core_followi
 /* As core_epoch_end. */
 rk_must_use enum rk_err core_reconcile_epoch_end(const struct core_log_view *, int32_t leader_epoch, int32_t asked,
     int32_t *epoch, int64_t *end);
-/* Judges a fetch from offset by a reader whose last record has last_epoch (-1: unknown). With RK_OK and *epoch >= 0,
- * the logs diverge, and agree at most until that epoch's *end. Otherwise RK_OFFSET_OUT_OF_RANGE, or RK_OK to serve
- * it. */
+/* Judges a fetch from offset by a reader whose last record has last_epoch (-1: unknown). reused: this log has that
+ * epoch from another leader. With RK_OK and *epoch >= 0, the logs diverge, and agree at most until that epoch's *end.
+ * Otherwise RK_OFFSET_OUT_OF_RANGE, or RK_OK to serve it. */
 rk_must_use enum rk_err core_reconcile_fetch(const struct core_log_view *, int32_t leader_epoch, int64_t offset,
-    int32_t last_epoch, int32_t *epoch, int64_t *end);
+    int32_t last_epoch, bool reused, int32_t *epoch, int64_t *end);
 
 /* A leader keeps tombstones for this long after a follower's last progress. Followers of any release rely on that. */
 enum { CORE_HOLD_MS = 3600000 };

@@ -7,8 +7,7 @@
  *  2. It drops the records that the leader's log does not confirm, and appends only what continues its own log.
  *  3. Dropped records are deleted if this process has never seen them committed, or on evidence that they were deleted
  *     on purpose or have two other copies. Otherwise they are set aside.
- *  4. An electable replica may become the leader at any moment, so it waits rather than drop a committed record on
- *     doubtful evidence. A replica that lacks files makes itself ineligible first.
+ *  4. An electable replica may become the leader at any moment, so one that lacks files makes itself ineligible first.
  *  5. A replica whose records are newer than the metadata changes nothing until the metadata has caught up.
  *
  * The function is pure. It reads facts and an event, changes the status, and returns what the caller must do. */
@@ -47,12 +46,6 @@ static decision
 wait_for(int64_t ms)
 {
 	return (decision){ .action = CORE_WAIT, .wait_ms = ms };
-}
-
-static decision
-confirm_epoch(int64_t end, int32_t max_epoch)
-{
-	return (decision){ .action = CORE_CONFIRM_EPOCH, .offset = end, .epoch = max_epoch };
 }
 
 /* After a restart the high watermark may be old. That matters only to a tiered log from before a restore. */
@@ -131,17 +124,15 @@ on_refill_timer(struct core_status *s, facts *x, event *e)
 	return CORE_REPORT_DIR;
 }
 
-/* --- leader epochs that have gone back, or that contradict the checkpoint */
+/* --- leader epochs that have gone back */
 
-/* A mirror raises its own epochs. If the last batch agrees with the metadata, the checkpoint is damaged. */
+/* A mirror raises its own epochs. */
 static decision
-on_epoch_needed(struct core_status *s, facts *x, int32_t epoch, bool confirmed)
+on_epoch_needed(struct core_status *s, facts *x, int32_t epoch)
 {
 	if (epoch <= rk_max(x->leader_epoch, s->min_epoch) || s->epoch_state == CORE_EPOCH_CONCEDED || x->mirror.read_only
 	    || kp_history_after_rollback(x->leader_epoch, epoch) <= 0)
 		return x->leader_epoch < s->min_epoch ? back_off(RK_UNKNOWN_LEADER_EPOCH) : act(CORE_PROCEED);
-	if (!confirmed)
-		return confirm_epoch(x->log.end, x->leader_epoch);
 	s->min_epoch = epoch;
 	return (decision){ .action = CORE_RAISE_EPOCH, .err = RK_UNKNOWN_LEADER_EPOCH };
 }
@@ -157,17 +148,6 @@ on_no_raise(struct core_status *s, facts *x)
 		return CORE_WAIT;
 	s->min_epoch = 0;
 	return CORE_PROCEED;
-}
-
-/* The leader's batch may be the damaged part, so no electable follower may be made to drop its own copy. */
-static decision
-on_doubtful_fetch(facts *x, const struct core_doubt *d)
-{
-	if (!d->diverges && (d->same_batch || (d->follower_end <= x->high && d->follower_electable)))
-		return act(CORE_PROCEED);
-	if (d->served && rk_max(x->high, d->electable_end) > d->batch_end)
-		return act(CORE_CONFIRM_EPOCH);
-	return act(CORE_WAIT);
 }
 
 /* --- a mirror's truncation */
@@ -361,8 +341,6 @@ verify(struct core_following *f, facts *x, uint8_t what)
 		f->start_epoch = x->leader_epoch;
 	if (what & CORE_VERIFIES_TAIL)
 		f->tail_epoch = x->leader_epoch;
-	if (what & CORE_VERIFIES_EPOCH)
-		f->checked_epoch = x->leader_epoch;
 }
 
 /* A tiered log that crashed before its new start was checkpointed seems to have a remote range, but no epoch for it. */
@@ -405,51 +383,13 @@ may_have_missed_restart(facts *x, int64_t cut)
 	return cut < x->high || (cut < x->opened_end && probe(x, CORE_MAY_HAVE_MARKER, cut));
 }
 
-/* Lowers the cut to base, where a batch begins that the checkpoint mislabels. That batch has diverged too, or else it
- * is the damaged part, and may be committed. So an electable replica drops it only if a mirror's source has it. */
-static decision
-truncate_to(facts *x, int64_t cut, int64_t base, int64_t restart_at, uint8_t verifies)
-{
-	if (x->mirror.read_only || !x->electable)
-		cut = base;
-	else if (base != cut && base >= x->high)
-		return (decision){ .action = CORE_WAIT_INELIGIBLE, .offset = base, .err = RK_CORRUPT_MESSAGE };
-	return may_have_missed_restart(x, cut) ? rewind_to(x, CORE_RESTART, restart_at, verifies)
-	    : rewind_to(x, CORE_TRUNCATE, cut, verifies);
-}
-
-/* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
- * files, so a log whose records are all committed stays cold, unless its history has forked. */
-static decision
-check_last_batch(facts *x, event *e)
-{
-	int64_t end = x->log.end;
-
-	if (x->high >= end && x->fork_epoch == 0)
-		return act(CORE_PROCEED);
-	if (!e->confirmed && probe(x, CORE_COLD, 0) && probe(x, CORE_BUSY, 0))
-		return wait_for(BUSY_MS);
-	if (!e->confirmed)
-		return confirm_epoch(end, probe(x, CORE_LAST_EPOCH, 0) > x->leader_epoch ? x->leader_epoch : -1);
-	int64_t base = x->electable && x->high >= end ? end : probe(x, CORE_BEFORE_PLAUSIBLE, end);
-	if (base == end || (x->electable && !x->mirror.read_only && base < x->high))
-		return act(CORE_PROCEED);
-	return truncate_to(x, end, base, 0, CORE_VERIFIES_EPOCH);
-}
-
 /* Once the leader may have seen the position of an empty log, that log must not go back, even if the response is
  * lost. */
 static decision
-on_fetch_due(struct core_following *f, facts *x, event *e)
+on_fetch_due(struct core_following *f, facts *x)
 {
 	bool has_records = x->log.start < x->log.end;
 
-	if (has_records && f->checked_epoch != x->leader_epoch) {
-		decision d = check_last_batch(x, e);
-		if (d.action != CORE_PROCEED)
-			return d;
-		verify(f, x, CORE_VERIFIES_EPOCH);
-	}
 	if (has_records && probe(x, CORE_LAST_EPOCH, 0) == ST_EPOCH_UNREAD) /* the leader would not compare the logs */
 		return back_off(RK_KAFKA_STORAGE_ERROR);
 	note_fetch(&f->copy, x);
@@ -490,22 +430,19 @@ on_diverged(facts *x, event *e)
 	}
 	RK_RARE("follower: truncated after a divergence");
 	to = rk_max(0, rk_min(to, log->end));
-	return truncate_to(x, to, probe(x, CORE_BEFORE_DOUBTFUL, to), rk_max(e->leader_start, 0), 0);
+	return may_have_missed_restart(x, to) ? rewind_to(x, CORE_RESTART, rk_max(e->leader_start, 0), 0)
+	    : rewind_to(x, CORE_TRUNCATE, to, 0);
 }
 
-/* The fetch carried the last epoch of the checkpoint. If that was wrong, the leader's objection says nothing about the
- * records. One batch outweighs the checkpoint only if it is committed, or the checkpoint's epoch is impossible.
- * Otherwise a flipped bit could give a divergent batch the leader's epoch. */
+/* The log may have been loaded since the fetch, and have corrected the epochs that it has imported. */
 static decision
 on_objection(struct core_status *s, facts *x, event *e)
 {
-	if (e->kind == CORE_ON_DIVERGED && !e->confirmed && probe(x, CORE_BUSY, 0))
+	if (e->kind == CORE_ON_DIVERGED && probe(x, CORE_BUSY, 0))
 		return wait_for(BUSY_MS);
 	if (x->log.start < x->log.end) {
-		if (!e->confirmed)
-			return confirm_epoch(x->log.end, x->high >= x->log.end || e->sent_epoch > x->leader_epoch ? x->leader_epoch : -1);
 		int32_t last = (int32_t)probe(x, CORE_LAST_EPOCH, 0);
-		decision d = on_epoch_needed(s, x, last > x->leader_epoch && last < INT32_MAX ? last + 1 : 0, true);
+		decision d = on_epoch_needed(s, x, last > x->leader_epoch && last < INT32_MAX ? last + 1 : 0);
 		if (d.action != CORE_PROCEED)
 			return d;
 		if (last != e->sent_epoch)
@@ -629,11 +566,9 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 		f->former_high = e->high;
 		break;
 	case CORE_ON_EPOCH_NEEDED:
-		return on_epoch_needed(s, x, e->epoch, e->confirmed);
+		return on_epoch_needed(s, x, e->epoch);
 	case CORE_ON_NO_RAISE:
 		return act(on_no_raise(s, x));
-	case CORE_ON_DOUBTFUL_FETCH:
-		return on_doubtful_fetch(x, &e->doubt);
 	case CORE_ON_READ:
 		return act(on_read(s, x, e));
 	case CORE_ON_TRUNCATION_DUE:
@@ -644,7 +579,7 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 		f->lacks_producers |= x->mirror.read_only && e->fresh;
 		return act(e->rejoins ? on_rejoined(s, f, x) : CORE_PROCEED);
 	case CORE_ON_FETCH_DUE:
-		return on_fetch_due(f, x, e);
+		return on_fetch_due(f, x);
 	case CORE_ON_OUT_OF_RANGE:
 	case CORE_ON_DIVERGED:
 		return on_objection(s, x, e);
@@ -697,7 +632,7 @@ core_reconcile_epoch_end(const struct core_log_view *log, int32_t leader_epoch, 
 
 enum rk_err
 core_reconcile_fetch(const struct core_log_view *log, int32_t leader_epoch, int64_t offset, int32_t last_epoch,
-    int32_t *epoch, int64_t *end)
+    bool reused, int32_t *epoch, int64_t *end)
 {
 	int32_t common;
 	int64_t common_end;
@@ -705,9 +640,13 @@ core_reconcile_fetch(const struct core_log_view *log, int32_t leader_epoch, int6
 	*epoch = -1;
 	*end = -1;
 	if (last_epoch >= 0) {
-		enum rk_err err = core_reconcile_epoch_end(log, leader_epoch, last_epoch, &common, &common_end);
+		enum rk_err err = core_reconcile_epoch_end(log, leader_epoch, last_epoch - reused, &common, &common_end);
 		if (err != RK_OK)
 			return err;
+		if (reused && last_epoch == 0) {
+			common = 0;
+			common_end = log->start;
+		}
 		if (common_end < 0 || offset < log->start)
 			return RK_OFFSET_OUT_OF_RANGE;
 		if (common < last_epoch || common_end < offset) {

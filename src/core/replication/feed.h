@@ -29,6 +29,7 @@ struct core_feed {
 	struct rk_str name;        /* in a session that names topics so; its bytes are the feed's own */
 	int64_t offset, log_start, high, start; /* high, start: as last told; -1: never */
 	int32_t index, max_bytes, leader_epoch, last_epoch;
+	uint32_t last_epoch_id;
 	enum rk_err err;
 };
 

@@ -156,7 +156,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		f->partition = p;
 		f->sync_to = -1;
 		f->told_epoch = -1;
-		f->status = (struct core_following){ .start_epoch = -1, .tail_epoch = -1, .checked_epoch = -1 };
+		f->status = (struct core_following){ .start_epoch = -1, .tail_epoch = -1 };
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
@@ -237,22 +237,6 @@ release_former_log(struct core_partition *p)
 		    p->topic->name.at, p->index, deleted);
 }
 
-static void
-log_notice(struct core_partition *p, const struct core_decision *d)
-{
-	struct core *c = core_of(p);
-
-	if (d->action == CORE_APPEND_SLOWLY)
-		rk_say(RK_WARN, "%s-%d: copying the log takes longer than delete.retention.ms. If the leader (broker %d) runs Apache "
-		    "Kafka or an earlier release, this replica can miss tombstones and transaction markers. In that case raise the "
-		    "config, then remove this replica and add it again.", p->topic->name.at, p->index, p->leader);
-	else if (d->action == CORE_WAIT_INELIGIBLE)
-		rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
-		    "at offset %" PRId64 ". This replica waits until it is out of sync and not eligible, and then copies that batch "
-		    "again. If it stays eligible, change the topic's min.insync.replicas; see doc/recovery.md.",
-		    p->topic->name.at, p->index, d->offset);
-}
-
 /* Applies the event and carries the decision out. Returns CORE_PROCEED, CORE_REWIND after one that has succeeded, or
  * another action if the partition is paused or has a request to send. */
 static enum core_action
@@ -261,11 +245,6 @@ handle(struct core_follow *f, struct core_event e)
 	struct core_partition *p = f->partition;
 	struct core_decision d = core_apply(p, &e);
 
-	if (d.action == CORE_CONFIRM_EPOCH && (d.err = st_log_confirm_epoch(p->log, d.offset, 0, d.epoch)) == RK_OK) {
-		e.confirmed = true;
-		d = core_apply(p, &e);
-	}
-	log_notice(p, &d);
 	switch (d.action) {
 	case CORE_REWIND:
 		f->leader_stable = 0;
@@ -278,6 +257,9 @@ handle(struct core_follow *f, struct core_event e)
 		d.action = CORE_PROCEED;
 		break;
 	case CORE_APPEND_SLOWLY:
+		rk_say(RK_WARN, "%s-%d: copying the log takes longer than delete.retention.ms. If the leader (broker %d) runs Apache "
+		    "Kafka or an earlier release, this replica can miss tombstones and transaction markers. In that case raise the "
+		    "config, then remove this replica and add it again.", p->topic->name.at, p->index, p->leader);
 		return CORE_PROCEED;
 	case CORE_RELEASE_FORMER:
 		release_former_log(p);
@@ -306,11 +288,7 @@ handle(struct core_follow *f, struct core_event e)
 bool
 core_follow_may_fetch(struct core_follow *f)
 {
-	enum core_action action;
-
-	while ((action = handle(f, (struct core_event){ .kind = CORE_ON_FETCH_DUE })) == CORE_REWIND)
-		; /* once: it has verified the last batch */
-	return action == CORE_PROCEED;
+	return handle(f, (struct core_event){ .kind = CORE_ON_FETCH_DUE }) == CORE_PROCEED;
 }
 
 static void
@@ -318,7 +296,7 @@ take_objection(struct core_follow *f, enum core_event_kind kind, const struct kp
 {
 	struct core_partition *p = f->partition;
 	int64_t end = core_end(p);
-	int32_t last_epoch = p->log == NULL ? -1 : st_log_last_epoch(p->log);
+	int32_t last_epoch = p->log == NULL ? -1 : st_log_checked_epoch(p->log);
 
 	if (handle(f, (struct core_event){ .kind = kind, .sent_epoch = f->told_last_epoch, .epoch = o->diverging_epoch.epoch,
 	        .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset }) != CORE_REWIND)

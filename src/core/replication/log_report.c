@@ -7,77 +7,17 @@
 #include "storage/dir/pledge.h"
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
-#include "storage/recovery/epochs_check.h"
+#include "storage/tiered/tiered.h"
 
-/* Each epoch's end is checked against the batches. If only one disagrees, either it or the checkpoint is damaged. */
 static bool
 read_epochs(struct st_log *log, struct meta_log_report *r)
 {
-	int64_t start = st_log_start(log), end = r->end, earlier_end;
-	int32_t epoch, earlier;
+	const struct st_epochs *all = st_log_epochs(log);
 
-	if (start < end && st_log_epoch_end(log, INT32_MAX, &epoch, &earlier_end) != RK_OK)
-		return false;
-	for (; start < end && r->epochs < META_REPORT_EPOCHS; epoch = earlier, end = earlier_end) {
-		earlier = -1;
-		if (epoch > 0 && st_log_epoch_end(log, epoch - 1, &earlier, &earlier_end) != RK_OK)
-			return false;
-		earlier_end = earlier < 0 ? start : rk_max(start, rk_min(earlier_end, end));
-		if (earlier_end < end)
-			r->epoch[r->epochs++] = (struct kp_epoch){ epoch, earlier_end };
-	}
-	return true;
-}
-
-/* Whatever its epoch is, the batch extends a log that ends there. A leader cannot serve it until it has rebuilt the
- * checkpoint, so it counts only if it is committed and that repair is possible. */
-static void
-end_before(const struct core_partition *p, struct meta_log_report *r, const struct st_doubtful_batch *b)
-{
-	r->continues = p->high > b->base && !p->topic->rules.tiered && !core_read_only(p)
-	    && st_log_before_doubtful_epoch(p->log, b->end, p->leader_epoch) < b->end;
-	r->end = b->base;
-	r->high = rk_min(r->high, r->end);
-	while (r->epochs > 0 && r->epoch[0].start >= r->end)
-		memmove(r->epoch, r->epoch + 1, (size_t)--r->epochs * sizeof *r->epoch);
-}
-
-/* A replica that is not electable must prove that its log is better, which such a batch cannot do. The report begins
- * after it if later records are committed or no epoch would be left before it, and otherwise ends before it. */
-static void
-omit_doubtful(const struct core_partition *p, struct meta_log_report *r)
-{
-	struct st_doubtful_batch b;
-
-	if (r->epochs > 0 && st_log_doubtful_batch(p->log, r->end, &b))
-		end_before(p, r, &b);
-	for (int32_t i = 0; i < r->epochs; i++) {
-		if (!st_log_doubtful_batch(p->log, r->epoch[i].start, &b))
-			continue;
-		if (r->high > b.end || b.base <= r->epoch[r->epochs - 1].start) {
-			r->epoch[i].start = rk_max(r->epoch[i].start, b.end);
-			r->epochs = i + (r->epoch[i].start < (i == 0 ? r->end : r->epoch[i - 1].start));
-		} else {
-			end_before(p, r, &b);
-		}
-		return;
-	}
-}
-
-/* An electable one claims the later epoch for its last batch, so that no outdated log seems to continue its own. */
-static void
-claim_later_epoch(const struct core_partition *p, struct meta_log_report *r)
-{
-	struct st_doubtful_batch b;
-
-	if (r->epochs == 0 || !st_log_doubtful_batch(p->log, r->end, &b) || b.epoch <= r->epoch[0].epoch
-	    || b.epoch > p->leader_epoch)
-		return;
-	if (b.base > r->epoch[0].start) {
-		r->epochs = (int32_t)rk_min(r->epochs + 1, META_REPORT_EPOCHS);
-		memmove(r->epoch + 1, r->epoch, (size_t)(r->epochs - 1) * sizeof *r->epoch);
-	}
-	r->epoch[0] = (struct kp_epoch){ b.epoch, b.base };
+	for (uint32_t i = all == NULL ? 0 : all->count; i-- > 0 && r->epochs < META_REPORT_EPOCHS;)
+		if (all->at[i].start < r->end)
+			r->epoch[r->epochs++] = all->at[i];
+	return all != NULL;
 }
 
 /* A log that has not been opened since a clean shutdown ends at its recovery point. */
@@ -115,7 +55,7 @@ report_incomplete(const struct core_partition *p, struct meta_log_report *r)
 	if (p->told != CORE_DIR_LOST || !st_extent_read(core_of(p)->dir[p->dir], p->topic->name, p->index, &had))
 		return false;
 	*r = (struct meta_log_report){ .trust = META_LOG_LOST, .incomplete = true, .high = rk_min(p->high, had.end),
-		.end = had.end, .epochs = 1, .epoch = { { had.epoch, had.end - 1 } } };
+		.end = had.end, .epochs = 1, .epoch = { { had.epoch, had.end - 1, 0 } } };
 	set_start(p, had.start, r);
 	return true;
 }
@@ -173,14 +113,7 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	if (!p->follow->electable) /* likewise the deletions */
 		st_log_keep_start(log);
 	set_start(p, p->follow->electable ? st_log_start(log) : st_log_start_kept(log), r);
-	if (!read_epochs(log, r))
-		return false;
-	if (p->follow->electable)
-		claim_later_epoch(p, r);
-	else
-		omit_doubtful(p, r);
-	r->continues &= r->epochs > 0 || r->end == 0; /* otherwise the report does not show which log it extends */
-	return true;
+	return st_log_start(log) == r->end || read_epochs(log, r);
 }
 
 bool

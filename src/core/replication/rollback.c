@@ -1,14 +1,12 @@
 /* rollback.c - see rollback.h. */
 #include "src/core/replication/rollback.h"
 #include "src/core/inside.h"
-#include "src/core/replication/feed.h"
 #include "src/core/replication/replica.h"
-#include "storage/recovery/epochs_check.h"
 
 bool
 core_require_epoch(struct core_partition *p, int32_t min_epoch)
 {
-	struct core_event e = { .kind = CORE_ON_EPOCH_NEEDED, .epoch = min_epoch, .confirmed = true };
+	struct core_event e = { .kind = CORE_ON_EPOCH_NEEDED, .epoch = min_epoch };
 
 	return core_apply(p, &e).action != CORE_PROCEED;
 }
@@ -25,42 +23,22 @@ log_min_epoch(struct core_partition *p)
 	return (last > p->leader_epoch || reused) && last < INT32_MAX ? last + 1 : 0;
 }
 
-/* After a read error, callers retry. */
 bool
 core_require_log_epoch(struct core_partition *p)
 {
 	int32_t min_epoch = log_min_epoch(p);
 
-	if (min_epoch == 0)
-		return core_epoch_outdated(p);
-	struct core_decision d = core_apply(p, &(struct core_event){ .kind = CORE_ON_EPOCH_NEEDED, .epoch = min_epoch });
-	if (d.action != CORE_CONFIRM_EPOCH)
-		return d.action != CORE_PROCEED;
-	return st_log_confirm_epoch(p->log, d.offset, 0, d.epoch) != RK_OK || core_require_epoch(p, log_min_epoch(p));
+	return min_epoch == 0 ? core_epoch_outdated(p) : core_require_epoch(p, min_epoch);
 }
 
 bool
-core_doubts_follower(struct core_partition *p, const struct core_feed *f, int32_t epoch, int64_t epoch_end)
+core_epoch_is_reused(struct core_partition *p, struct kp_tip reader)
 {
-	struct core *c = core_of(p);
-	int64_t end = epoch < 0 ? f->offset : epoch_end;
-	struct st_doubt d;
-
-	if (p->log == NULL || (epoch >= 0 && epoch == f->last_epoch) || !st_log_doubts_end(p->log, end, p->leader_epoch, &d))
+	if (reader.id == 0 || reader.end <= core_start(p))
 		return false;
-	enum core_action action = core_apply(p, &(struct core_event){ .kind = CORE_ON_DOUBTFUL_FETCH, .doubt = {
-	    .follower_end = end, .batch_end = d.end, .electable_end = core_electable_end(p), .diverges = epoch >= 0,
-	    .same_batch = end == d.end && f->last_epoch == d.epoch, .served = d.served,
-	    .follower_electable = core_isr_electable(core_set_find(p->set, f->session->replica)) } }).action;
-	if (action == CORE_PROCEED)
-		return false;
-	if (action == CORE_CONFIRM_EPOCH && st_log_confirm_epoch(p->log, d.end, d.epoch, d.epoch) == RK_OK)
+	if (reader.epoch == p->leader_epoch && (p->log == NULL || st_log_record_epoch(p->log) < reader.epoch))
 		return true;
-	rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d waits, because this leader's "
-	    "leader-epoch-checkpoint disagrees with its record at offset %" PRId64 ". If that lasts, change the topic's "
-	    "min.insync.replicas, and then stop this node and delete the file; see doc/recovery.md.", p->topic->name.at,
-	    p->index, f->session->replica, end - 1);
-	return true;
+	return p->log != NULL && kp_ids_differ(st_log_epoch_id(p->log, reader.epoch), reader.id);
 }
 
 bool

@@ -4,6 +4,7 @@
  * and its followers truncate nothing, until the metadata has caught up or the controller has raised the epoch. */
 #ifndef CORE_ROLLBACK_H
 #define CORE_ROLLBACK_H
+#include "protocol/history.h"
 #include "src/core/core.h"
 
 static inline bool
@@ -20,9 +21,6 @@ bool core_take_outdated(struct core *);
 /* The controller cannot raise epochs, so the partition goes on in its present one, as in Kafka. A tiered one stays
  * outdated, because only epochs tell the histories in its store apart. */
 void core_concede_epoch(struct core_partition *);
-
-struct core_feed;
-/* Checks what a leader's checkpoint has concluded from a fetch: a divergence, or with epoch -1 none. If the last
- * shared batch has another epoch, it returns true: the follower must neither count as a copy nor truncate. */
-bool core_doubts_follower(struct core_partition *, const struct core_feed *, int32_t epoch, int64_t epoch_end);
+/* True if the reader's last record has its epoch from another leader than this leader's log. */
+bool core_epoch_is_reused(struct core_partition *, struct kp_tip reader);
 #endif

@@ -175,6 +175,7 @@ name_one(struct core_follow *f, part_in *o)
 	    .high_watermark = INT64_MAX};
 	if (log != NULL) {
 		o->fetch_offset = st_log_end(log);
+		o->last_epoch_id = st_log_epoch_id(log, epoch);
 		o->log_start_offset = st_log_start_kept(log);
 	}
 	f->told_start = o->log_start_offset;

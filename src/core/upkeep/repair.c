@@ -11,7 +11,6 @@
 #include "src/core/replication/tiering.h"
 #include "src/core/upkeep/scrub_in.h"
 #include "storage/integrity/repair.h"
-#include "storage/recovery/epochs_check.h"
 
 enum { PATCH_BYTES = 8 << 20, FETCH_BYTES = 1 << 20, WAIT_MS = 500, PAUSE_FIRST_MS = 500, PAUSE_LAST_MS = 60000 };
 
@@ -46,7 +45,6 @@ void
 core_repair_soon(struct core_scrub *s)
 {
 	s->repair.pause_ms = PAUSE_FIRST_MS;
-	s->repair.found_ms = rk_now(s->core->env);
 	if (!s->repair.sweeping && !s->core->stopping)
 		rk_timer_set(s->core->timers, &s->repair.timer, rk_now(s->core->env));
 }
@@ -137,23 +135,17 @@ note_repaired(struct core_scrub *s, struct core_partition *p)
 	core_cleaner_soon(s->core);
 }
 
-/* If no other replica has the offsets of a batch that disagrees with the checkpoint, none can settle that, and the
- * followers cannot copy it. Either epoch is then safe, unless a store or a mirror's source has the batch too. */
 static bool
-trusts_own_epoch(struct core_scrub *s, struct core_partition *p, struct st_damage d)
+repairs_epoch(struct core_scrub *s, struct core_partition *p, struct st_damage d)
 {
-	if (d.fault != ST_BAD_EPOCH || !p->leads || p->set == NULL || p->topic->rules.tiered || core_read_only(p))
-		return false;
-	if (p->replicas <= 1 || core_others_end(p, s->repair.found_ms) > d.first_offset
-	    || d.end_offset > core_end(p) || st_log_before_doubtful_epoch(p->log, d.end_offset, INT32_MAX) == d.end_offset)
-		return false;
-	enum rk_err err = st_log_repair_checkpoint(p->log, &d, p->leader_epoch);
+	enum rk_err err = st_log_repair_epoch(p->log, &d);
+
 	if (st_log_broken(p->log))
 		core_advance(p);
 	if (err != RK_OK)
 		return false;
-	rk_say(RK_INFO, "%s-%d: offsets %" PRId64 " to %" PRId64 " keep the leader epoch of their batch, because no other "
-	    "replica has them.", p->topic->name.at, p->index, d.first_offset, d.end_offset - 1);
+	rk_say(RK_INFO, "%s-%d: restored the leader epoch of offsets %" PRId64 " to %" PRId64 " from the manifest.",
+	    p->topic->name.at, p->index, d.first_offset, d.end_offset - 1);
 	note_repaired(s, p);
 	return true;
 }
@@ -175,7 +167,7 @@ choose(struct core_scrub *s, struct rk_arena *arena)
 		r->peer = d->first_offset == r->offset ? r->peer : 0;
 		r->offset = d->first_offset;
 		r->range = *d;
-		r->broker = r->peer == 0 && trusts_own_epoch(s, p, *d) ? -1 : peer_of(p, r->peer++, arena);
+		r->broker = r->peer == 0 && repairs_epoch(s, p, *d) ? -1 : peer_of(p, r->peer++, arena);
 		if (r->broker >= 0) {
 			r->next_offset = rk_max(r->offset, st_log_start(p->log));
 			return true;

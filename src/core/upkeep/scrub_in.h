@@ -22,7 +22,7 @@ struct core_repair {
 	void (*due)(void *arg);
 	void *due_arg;
 	int64_t pause_ms;          /* after this sweep, if damage remains */
-	int64_t found_ms;          /* the latest damage; no later fetch can have copied it */
+
 	bool sweeping, requested;
 	/* The position of the sweep: a damaged partition, the range at or after an offset, and one of its replicas. */
 	uint32_t partition, peer;

@@ -40,12 +40,6 @@ commits_more(const struct meta_log_report *log, const struct meta_log_report *ot
 	return log->high > rk_max(reported_from(other), rk_min(differs_from(log, other), other->end));
 }
 
-static bool
-proves_loss(const struct meta_log_report *log, const struct meta_log_report *other)
-{
-	return commits_more(log, other) || (log->continues && !other->continues && other->end <= log->end);
-}
-
 /* True if a committed record lies beyond the other log's end or last epoch. A difference in earlier epochs is weaker
  * evidence: a replica that copied a compacted log does not know all of them. */
 static bool
@@ -63,7 +57,7 @@ static bool
 is_better(const struct meta_log_report *log, const struct meta_log_report *other)
 {
 	if (meta_log_covers(other, log))
-		return log->continues && !other->continues && meta_log_covers(log, other);
+		return false;
 	if (meta_log_covers(log, other))
 		return true;
 	if (commits_more(log, other) != commits_more(other, log))
@@ -272,7 +266,7 @@ static int32_t
 lacking(const struct election *e, const struct meta_log_report *best)
 {
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if ((c->electable || c == e->first) && c->log != NULL && !is_trusted(c) && proves_loss(best, c->log))
+		if ((c->electable || c == e->first) && c->log != NULL && !is_trusted(c) && commits_more(best, c->log))
 			return c->id;
 	return -1;
 }

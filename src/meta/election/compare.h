@@ -35,7 +35,6 @@ struct meta_log_report {
 	int64_t deleted;     /* the same, or 0 if this replica's own retention may have raised it */
 	int64_t former_high; /* if above end: the log is a partial copy, and replaces one that was committed up to here */
 	bool incomplete;     /* the replica lacks segments, and is offline. The report describes the last record that it had */
-	bool continues;      /* the log has a committed batch at end, whose leader epoch is in doubt */
 	/* The last leader epochs that have records, the newest first. None begins below the log start. */
 	struct kp_epoch epoch[META_REPORT_EPOCHS];
 	/* The controller derives these from the partition's record. */

@@ -341,7 +341,6 @@ contending_log(const struct work *w, int32_t id)
 	if (reported == NULL || (log = rk_arena_get(w->arena, 1, sizeof *log)) == NULL)
 		return NULL;
 	*log = *reported;
-	log->continues &= !w->unclean;
 	/* A leader ends a mirror's transactions with markers in its closing epoch. */
 	log->current = log->epochs > 0
 	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == kp_history_closing_epoch(led_epoch));

@@ -8,7 +8,7 @@
 static bool
 parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report *log)
 {
-	struct kp_epoch later = { INT32_MAX, in->end_offset };
+	struct kp_epoch later = { INT32_MAX, in->end_offset, 0 };
 
 	if (in->trust < META_LOG_LOST || in->trust > META_LOG_TRUSTED || in->epochs.len > META_REPORT_EPOCHS
 	    || in->high_watermark < 0 || in->high_watermark > in->end_offset || in->log_start > in->end_offset
@@ -16,9 +16,9 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 		return false;
 	*log = (struct meta_log_report){ .trust = (enum meta_log_trust)in->trust, .high = in->high_watermark,
 		.end = in->end_offset, .start = in->log_start, .deleted = in->deleted_below, .former_high = in->former_high,
-		.incomplete = in->incomplete, .continues = in->continues };
+		.incomplete = in->incomplete };
 	for (int32_t i = 0; i < in->epochs.len; i++) {
-		struct kp_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset };
+		struct kp_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset, in->epochs.at[i].id };
 		if (e.epoch > later.epoch || e.start >= later.start || e.start < 0)
 			return false;
 		log->epoch[log->epochs++] = later = e;

@@ -75,9 +75,9 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 	for (int32_t i = 0; i < log.epochs; i++) {
 		epoch[i].epoch = log.epoch[i].epoch;
 		epoch[i].start_offset = log.epoch[i].start;
+		epoch[i].id = log.epoch[i].id;
 	}
 	x->request.partitions.at[x->request.partitions.len++] = (struct kp_report_log_ends_req_partitions){
-		.continues = log.continues,
 		.topic_id = p->topic->id, .partition_index = p->index, .leader_epoch = p->leader_epoch, .trust = (int8_t)log.trust,
 		.high_watermark = log.high, .end_offset = log.end, .epochs = { epoch, log.epochs }, .log_start = log.start,
 		.deleted_below = log.deleted, .former_high = log.former_high, .incomplete = log.incomplete };

@@ -142,7 +142,7 @@ tier_outlives_log_start(const struct tier_replica *r, const struct st_remote_seg
 	int32_t last = st_epochs_last(&s->epochs);
 
 	if (b == NULL || last >= b->leader_epoch || is_given_up(r, s)
-	    || (b->epochs > 0 && kp_history_contains(st_branch_history(b), (struct kp_tip){ last, s->end }))
+	    || (b->epochs > 0 && kp_history_contains(st_branch_history(b), (struct kp_tip){ last, s->end, 0 }))
 	    || core_start(r->at) > kp_history_epoch_end(st_branch_history(b), last).end)
 		return false;
 	const struct st_rules rules = core_shared_retention(r->at);
@@ -191,7 +191,7 @@ accept_request(struct tier_replica *r, const struct st_remote_segment *s)
 	struct core_partition *p = r->at;
 	struct st_branch *b = r->resume.chosen = rk_new(struct st_branch);
 
-	*b = tier_restored_branch(p->leader_epoch, (struct kp_tip){ st_epochs_last(&s->epochs), s->end },
+	*b = tier_restored_branch(p->leader_epoch, (struct kp_tip){ st_epochs_last(&s->epochs), s->end, 0 },
 	    rk_max(r->resume.request.log_start, core_start(p)));
 	b->segment = s->id;
 	for (uint32_t i = 0; i < s->epochs.count; i++)

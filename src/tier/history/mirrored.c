@@ -116,7 +116,7 @@ covers_copies(const struct tier_replica *r, const struct st_branch *b)
 
 	if (b == NULL || end <= core_start(r->at) || (b->leader_epoch == r->at->leader_epoch && end <= b->end))
 		return true;
-	return kp_history_contains(st_branch_history(b), (struct kp_tip){ st_log_epoch_at(r->at->log, end - 1), end });
+	return kp_history_contains(st_branch_history(b), (struct kp_tip){ st_log_epoch_at(r->at->log, end - 1), end, 0 });
 }
 
 /* Segments beyond the branch may be an earlier release's, unless a truncation explains them and no loss followed. */

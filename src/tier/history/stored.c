@@ -190,7 +190,7 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 		start = rk_max(start, d->log_start);
 	f->catalog_end = h->end;
 	f->stored_start = start;
-	f->stored = (struct kp_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end }; /* the store may choose any of them */
+	f->stored = (struct kp_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end, 0 }; /* the store may choose any */
 	if (synced)
 		f->knowledge = known || (topic && c.highest_end <= start) ? TIER_SEARCHED : TIER_SYNCED;
 	return c.segment;

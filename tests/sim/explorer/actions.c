@@ -38,7 +38,6 @@ static const struct {
 	{ ex_crash, EX_CRASH, 2 * SURE, ANY },
 	{ ex_lose_disk, EX_LOST_DISK, SURE, ANY },
 	{ ex_roll_back, EX_ROLLBACK, EX_RECORDS_MAX * SURE, ANY },
-	{ ex_flip_epoch, EX_FLIP, 2 * EX_EPOCHS_MAX, ANY },
 	{ ex_lose_segment, EX_MISSING, EX_RECORDS_MAX * SURE, ANY },
 	{ ex_set_min_isr, EX_CONFIG, EX_BROKERS, CONTROLLER },
 	{ ex_override_min_isr, EX_CONFIG, EX_BROKERS, LEADER },

@@ -35,7 +35,7 @@ ex_take_metadata(struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 		ex_abandon_request(s, b);
 		k->as_leader = (struct ex_leader){ 0 };
 		k->delayed = (struct ex_response){ 0 };
-		k->start_verified = k->tail_verified = k->diverged = k->next = k->details.epoch_checked = 0;
+		k->start_verified = k->tail_verified = k->diverged = k->next = 0;
 	}
 	k->leader = d->leader;
 	k->leader_epoch = d->leader_epoch;
@@ -52,7 +52,6 @@ ex_take_metadata(struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 		return;
 	}
 	k->details.former_high = k->details.safe_end = 0;
-	k->log.flip_end = k->log.listed = k->log.header = 0; /* the model leaves out how a leader repairs a wrong epoch */
 	ex_leader_take(s, b, d, newly);
 }
 

@@ -210,8 +210,6 @@ has_recovered(const struct ex_state *s)
 		return false;
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		const struct ex_log *log = &s->broker[b].log;
-		if (log->listed != log->header && d->elr >> b & 1)
-			return true; /* it may wait for the operator to end its eligibility */
 		if (is_active(s, b) && (s->broker[b].details.health != 0 || d->lost >> b & 1))
 			return false;
 		if (is_active(s, b) && (log->end != k->log.end || (!(isr >> b & 1) && (isr & ~d->active) == 0)))

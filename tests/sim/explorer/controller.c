@@ -96,7 +96,7 @@ report(const struct ex_state *s, uint8_t b)
 	for (int offset = k->log.end - 1; offset >= k->log.start; offset--) {
 		int32_t epoch = s->epoch_of[k->log.record[offset] - 1];
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
-		r->epoch[r->epochs - 1] = (struct kp_epoch){ epoch, offset };
+		r->epoch[r->epochs - 1] = (struct kp_epoch){ epoch, offset, 0 };
 	}
 	if (k->log.missing != 0) {
 		*r = (struct meta_log_report){ .trust = META_LOG_LOST, .incomplete = true, .high = r->high, .end = r->end,
@@ -281,24 +281,6 @@ ex_roll_back(struct ex_state *s, uint8_t b, uint8_t variant)
 	log.high = log.start = log.kept_start;
 	s->broker[b].damaged = true;
 	return restart(s, b, log, false, sure);
-}
-
-/* The epochs of a log still ascend. */
-bool
-ex_flip_epoch(struct ex_state *s, uint8_t b, uint8_t variant)
-{
-	struct ex_log *log = &s->broker[b].log;
-	uint8_t wrong = variant / 2;
-	bool in_batch = variant % 2;
-
-	if (log->end == log->start || wrong > s->history[0].leader_epoch + 1 || wrong == ex_last_epoch(s, log)
-	    || (log->end > 1 && wrong < s->epoch_of[log->record[log->end - 2] - 1]))
-		return false;
-	ex_trace("the last epoch in the %s of broker %d becomes %d\n", in_batch ? "last batch" : "checkpoint", b, wrong);
-	log->listed = log->header = (uint8_t)ex_last_epoch(s, log);
-	log->flip_end = log->end;
-	*(in_batch ? &log->header : &log->listed) = wrong;
-	return ex_crash(s, b, EX_NOBODY);
 }
 
 /* A broker cannot be sure of itself, so that variant stands for a follower that keeps running. That one can enter

@@ -23,8 +23,6 @@ append(struct ex_state *s, uint8_t b, const struct ex_response *r)
 	memcpy(log->record + log->end, r->record, r->count);
 	log->end += r->count;
 	log->gaps |= r->gaps;
-	if (r->count > 0) /* the model knows of no wrong epoch before the last record */
-		log->flip_end = log->listed = log->header = 0;
 	if (ex_scope->detailed)
 		(void)ex_replica_step(s, b, (struct core_event){ .kind = CORE_ON_PROGRESS, .offset = r->offset, .high = r->high,
 		    .cleaned = r->cleaned });
@@ -64,9 +62,8 @@ next_request(struct ex_state *s, uint8_t b, struct ex_fetch *q)
 	    || k->details.health >= CORE_BROKEN)
 		return false;
 	k->delayed = (struct ex_response){ 0 }; /* it is lost */
-	for (enum core_action action = CORE_REWIND; k->next == 0 && action == CORE_REWIND;)
-		if ((action = decide(s, b, (struct core_event){ .kind = CORE_ON_FETCH_DUE })) == CORE_WAIT_INELIGIBLE)
-			return false;
+	if (k->next == 0)
+		(void)decide(s, b, (struct core_event){ .kind = CORE_ON_FETCH_DUE });
 	*q = (struct ex_fetch){ .kind = k->next == 0 ? EX_FETCH : k->next, .from = b, .to = k->leader,
 		.leader_epoch = k->leader_epoch, .broker_epoch = k->broker_epoch, .offset = log->end, .start = log->kept_start,
 		.last_epoch = (int8_t)ex_last_epoch(s, log) };

@@ -376,7 +376,7 @@ ex_serve(struct ex_state *s, const struct ex_fetch *q, uint8_t max, struct ex_re
 		return true;
 	}
 	ex_log_view(&log, s, q->to);
-	if (core_reconcile_fetch(&log.view, k->leader_epoch, q->offset, q->last_epoch, &epoch, &end) != RK_OK) {
+	if (core_reconcile_fetch(&log.view, k->leader_epoch, q->offset, q->last_epoch, false, &epoch, &end) != RK_OK) {
 		r->kind = CORE_ON_OUT_OF_RANGE;
 		return true;
 	}

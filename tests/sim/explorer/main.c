@@ -22,8 +22,6 @@ static const struct ex_scope scopes[] = {
 	{ "rollback", .small = true, .brokers = 2, .records = 1, .leaders = 2, .history = 1, .faults = 2,
 	    .each = { [EX_FENCING] = 1, [EX_CRASH] = 1, [EX_ROLLBACK] = 1 }, .min_isr = ONE(1) | ONE(2), .isr_size = ONE(2),
 	    .without_elr = true },
-	{ "flipped-epoch", .small = true, .detailed = true, .brokers = 2, .records = 2, .leaders = 2, .history = 1,
-	    .faults = 2, .each = { [EX_FENCING] = 1, [EX_FLIP] = 1 }, .min_isr = ONE(1) | ONE(2), .isr_size = ONE(2) },
 	{ "missing-segment", .small = true, .detailed = true, .brokers = 2, .records = 2, .leaders = 2, .history = 1,
 	    .faults = 2, .each = { [EX_FENCING] = 1, [EX_MISSING] = 1 }, .min_isr = ONE(1) | ONE(2), .isr_size = ONE(2) },
 	{ "older-disk", .detailed = true, .brokers = 2, .records = 3, .leaders = 2, .history = 1, .faults = 3,

@@ -25,7 +25,6 @@ enum ex_fault {
 	EX_UNCLEAN,   /* an unclean leader election */
 	EX_DELAY,     /* other events happen while a broker waits for a response */
 	EX_FALSE_ALARM, /* a running broker is taken for hung, and is fenced if the partition can do without it */
-	EX_FLIP,      /* a broker restarts with a wrong epoch for its last record, in the checkpoint or in the batch */
 	EX_MISSING,   /* a broker restarts without the segment of one record */
 	EX_FAULTS
 };
@@ -64,7 +63,6 @@ struct ex_log {
 	uint8_t unchecked; /* offsets, as bits, at which a difference could not be noticed (ex_check_prefix) */
 	uint8_t gaps, missing; /* offsets, as bits, whose records the cleaner has removed, or that are in a lost segment */
 	uint8_t cleaned;
-	uint8_t flip_end, listed, header; /* the record before flip_end has these epochs in the checkpoint and the batch */
 	uint8_t opened_end;
 	uint8_t known_high;    /* for the checker: the highest that the high watermark has been, in any process */
 };
@@ -121,7 +119,7 @@ struct ex_broker {
 	struct ex_details { /* zero unless the scope is detailed */
 		uint8_t health; /* from CORE_REFILLING on; trust tells the others apart */
 		uint8_t in_isr, reported_lost, isr, fork_epoch;
-		uint8_t epoch_checked, former_high;
+		uint8_t former_high;
 		uint8_t safe_end, source_cleaned, copy_epoch, reached_high; /* UINT8_MAX stands for INT64_MAX */
 	} details;
 	uint8_t diverged; /* for the checker: since its last accepted fetch, it was told of a divergence at a log start */
@@ -189,8 +187,7 @@ void ex_print(const struct ex_state *);
 /* --- controller.c */
 /* The variant of ex_elect_waiting has a bit for each broker whose report has arrived. */
 enum { EX_REPORT_VARIANTS = 1 << EX_BROKERS };
-enum { EX_EPOCHS_MAX = 5 };
-ex_step ex_roll_back, ex_flip_epoch, ex_lose_segment, ex_report_directory;
+ex_step ex_roll_back, ex_lose_segment, ex_report_directory;
 ex_step ex_fence, ex_fence_early, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean,
     ex_set_min_isr, ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 

@@ -8,7 +8,7 @@
 static int32_t
 listed_epoch(const struct ex_state *s, const struct ex_log *log, int offset)
 {
-	return offset + 1 == log->flip_end ? log->listed : s->epoch_of[log->record[offset] - 1];
+	return s->epoch_of[log->record[offset] - 1];
 }
 
 int32_t
@@ -64,15 +64,6 @@ truncate_log(struct ex_log *log, uint8_t offset)
 	log->known_high = (uint8_t)rk_min(log->known_high, offset);
 	log->opened_end = (uint8_t)rk_min(log->opened_end, offset);
 	log->gaps &= (uint8_t)((1 << log->end) - 1);
-	if (log->flip_end > log->end)
-		log->flip_end = log->listed = log->header = 0;
-}
-
-/* As st_log_before_doubtful_epoch. */
-static int64_t
-before_doubtful(const struct ex_log *log, int64_t end, int32_t max_epoch)
-{
-	return end - (end > log->start && end == log->flip_end && log->listed != log->header && log->header <= max_epoch);
 }
 
 struct subject {
@@ -85,14 +76,11 @@ probe(void *arg, enum core_probe what, int64_t offset)
 {
 	const struct subject *x = arg;
 
+	(void)offset;
 	switch (what) {
 	case CORE_LAST_EPOCH:
 	case CORE_RECORD_EPOCH:
 		return ex_last_epoch(x->state, &x->broker->log);
-	case CORE_BEFORE_DOUBTFUL:
-		return before_doubtful(&x->broker->log, offset, INT32_MAX);
-	case CORE_BEFORE_PLAUSIBLE:
-		return before_doubtful(&x->broker->log, offset, x->broker->leader_epoch);
 	case CORE_LEADER_REPORTS_LOSSES:
 		return !ex_scope->mixed;
 	default:
@@ -121,7 +109,7 @@ step(struct ex_state *s, uint8_t b, const struct core_event *e)
 		.role = k->leader == b ? CORE_LEADER : k->leader == EX_NOBODY ? CORE_LEADERLESS : CORE_FOLLOWER };
 	struct core_status status = { .health = d->health != 0 ? d->health : k->trust == EX_IN_SYNC ? CORE_CONFIRMED : 0 };
 	struct core_following f = { .start_epoch = k->start_verified ? epoch : -1, .tail_epoch = k->tail_verified ? epoch : -1,
-		.checked_epoch = d->epoch_checked || !ex_scope->detailed ? epoch : -1, .former_high = d->former_high,
+		.former_high = d->former_high,
 		.copy = { .safe_end = widen(d->safe_end), .source_cleaned = widen(d->source_cleaned), .epoch = d->copy_epoch,
 			.reached_high = d->reached_high } };
 	struct core_decision decision = core_replica_step(&status, &f, &x, e);
@@ -131,7 +119,6 @@ step(struct ex_state *s, uint8_t b, const struct core_event *e)
 	if (status.health == CORE_CONFIRMED)
 		k->trust = EX_IN_SYNC;
 	d->health = status.health >= CORE_REFILLING ? status.health : 0;
-	d->epoch_checked = ex_scope->each[EX_FLIP] > 0 && f.checked_epoch == epoch;
 	d->former_high = (uint8_t)f.former_high;
 	if (!ex_scope->compacts || f.copy.safe_end == 0) /* the rest has no further effect */
 		f.copy = (struct core_copy){ 0 };
@@ -169,17 +156,8 @@ rewind_log(struct ex_state *s, uint8_t b, const struct core_rewind *r)
 struct core_decision
 ex_replica_step(struct ex_state *s, uint8_t b, struct core_event e)
 {
-	struct ex_log *log = &s->broker[b].log;
 	struct core_decision d = step(s, b, &e);
 
-	if (d.action == CORE_CONFIRM_EPOCH) {
-		if (before_doubtful(log, d.offset, d.epoch) < d.offset) {
-			ex_trace("    broker %d rebuilds its checkpoint\n", b);
-			log->listed = log->header;
-		}
-		e.confirmed = true;
-		d = step(s, b, &e);
-	}
 	rk_assert(d.action != CORE_RAISE_EPOCH);
 	if (d.action == CORE_REWIND)
 		rewind_log(s, b, &d.rewind);

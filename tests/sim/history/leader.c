@@ -12,7 +12,7 @@ require(bool holds, const char *violation)
 static struct kp_tip
 tip_of(const struct hi_log *l)
 {
-	return (struct kp_tip){ l->start < l->end ? l->epoch[l->end - 1] : -1, l->end };
+	return (struct kp_tip){ l->start < l->end ? l->epoch[l->end - 1] : -1, l->end, 0 };
 }
 
 bool
@@ -31,7 +31,7 @@ expand(const struct hi_branch *h)
 		.restore = { h->restore_epoch, h->restore_last_epoch, h->restore_end, 0 } };
 
 	for (int i = h->log.start; i < h->log.end; i++)
-		st_branch_inherit(&b, (struct kp_epoch){ h->log.epoch[i], i });
+		st_branch_inherit(&b, (struct kp_epoch){ h->log.epoch[i], i, 0 });
 	return b;
 }
 
@@ -82,7 +82,7 @@ hi_deliver(struct hi_state *s, int lost)
 static bool
 belongs(const struct st_branch *b, const struct hi_log *g)
 {
-	return kp_history_contains(st_branch_history(b), (struct kp_tip){ g->epoch[g->end - 1], g->end });
+	return kp_history_contains(st_branch_history(b), (struct kp_tip){ g->epoch[g->end - 1], g->end, 0 });
 }
 
 /* Returns the segment to continue from. */
