@@ -7,7 +7,7 @@ import pytest
 
 from cluster import ROOKERY
 from raw import Conn, batch, record
-from waiting import until
+from waiting import LivePath, until
 
 BRISK = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=200", "log.cleaner.backoff.ms=100"]
 MINUTE_S = 120  # on a busy machine; t_ring.c has the exact bound
@@ -15,7 +15,7 @@ MINUTE_S = 120  # on a busy machine; t_ring.c has the exact bound
 
 def holders(node, text):
     found = []
-    for path in Path(node.data).rglob("*"):
+    for path in LivePath(node.data).rglob("*"):
         try:
             if path.is_file() and text in path.read_bytes():
                 found.append(str(path.relative_to(node.data)))

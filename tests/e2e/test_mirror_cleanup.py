@@ -11,7 +11,7 @@ import mirror_sync_wire as wire
 from mirror_lib import SHARES, becomes, running_site, succeeds
 from raw import batch, record
 from sites import Site
-from waiting import until
+from waiting import LivePath, until
 
 CLEANER = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "log.cleaner.backoff.ms=100"]
 COMPACT = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
@@ -75,7 +75,7 @@ def count(site, topic):
 def stored(site, topic):
     """The number of large records in each replica."""
     try:
-        return [sum(f.stat().st_size for f in d.glob("*.log")) // len(VALUE) for d in Path(site.folder).rglob(f"{topic}-0")]
+        return [sum(f.stat().st_size for f in d.glob("*.log")) // len(VALUE) for d in LivePath(site.folder).rglob(f"{topic}-0")]
     except FileNotFoundError:
         return None
 
@@ -83,7 +83,7 @@ def stored(site, topic):
 def test_outdated_configs(east, scratch, check):
     """A topic policy refuses the new values, so the copies stay outdated."""
     west = Site(scratch, "west", 2, 2, CLEANER)
-    west.folder = Path(scratch) / "west"
+    west.folder = LivePath(scratch) / "west"
     changes = {"policy": "cleanup.policy=delete", "lag": "min.compaction.lag.ms=3600000", "same": "segment.ms=8000000"}
     for topic in changes:
         create(east, topic, COMPACT)

@@ -14,7 +14,7 @@ from mirror_sync_wire import begin_transaction
 from raw import batch
 from sites import Result, Site
 from tiers import LOCAL, fetch, list_offset
-from waiting import until
+from waiting import LivePath, until
 
 EARLIEST, LARGE = -2, bytes(900000)
 
@@ -410,7 +410,7 @@ def test_restore_ends_inside_a_segment(east, scratch, check, fault):
         since = time.time()
         restart(west, lambda _: None)
         assert until(lambda: described_since(scratch, since), 30)
-    for path in Path(scratch, "store").rglob(f"{1:020}-*"):
+    for path in LivePath(scratch, "store").rglob(f"{1:020}-*"):
         if fault == "missing":
             path.unlink()
         elif fault == "damaged" and path.suffix == ".indexes":

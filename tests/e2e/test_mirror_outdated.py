@@ -9,7 +9,7 @@ import pytest
 import mirror_sync_wire as wire
 from mirror_lib import SHARES, becomes, running_site, succeeds
 from raw import batch, record
-from waiting import until
+from waiting import LivePath, until
 
 EARLIEST, DAY_MS = -2, 86400000
 SETTINGS = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "log.cleaner.backoff.ms=100", *SHARES]
@@ -127,7 +127,7 @@ def test_lag_of_an_outage(east, west, scratch, check):
     assert east.term() == [0]
     restart(west), time.sleep(5)
     assert west.term() == [0]
-    for segment in Path(scratch, "west").rglob("a-0/*.log"):
+    for segment in LivePath(scratch, "west").rglob("a-0/*.log"):
         segment.touch()  # as after the first copy from the returning source
     restart(east), restart(west)
     becomes(check, "the next leader knows it", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
@@ -138,7 +138,7 @@ def test_outage_with_renewed_files(east, west, scratch, check):
     sync_often(west), start(east, west, "a"), time.sleep(3)
     assert west.term() == [0]
     compact(east, "a"), time.sleep(7)
-    for segment in Path(scratch, "west").rglob("a-0/*.log"):
+    for segment in LivePath(scratch, "west").rglob("a-0/*.log"):
         segment.touch()  # as when recovery cuts a torn tail
     restart(west)
     becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
@@ -153,7 +153,7 @@ def test_outage_shorter_than_two_syncs(east, west, scratch, check):
     dates = [struct.unpack(">d", value)[0] for value in re.findall(rb"(?s):behind:.{22}\0.[a-z_.]+(B.{7})", log)]
     check("no note vouches for the time until the next sync", dates and max(dates) <= time.time() * 1000, dates)
     compact(east, "a"), time.sleep(7)
-    for segment in Path(scratch, "west").rglob("a-0/*.log"):
+    for segment in LivePath(scratch, "west").rglob("a-0/*.log"):
         segment.touch()
     restart(west)
     becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in west.mirrors("--describe").out, True)

@@ -8,7 +8,7 @@ from pathlib import Path
 from cluster import ROOKERY
 from command import Result, background, count, rookery, tool
 from node import metric
-from waiting import TIMING, until
+from waiting import LivePath, TIMING, until
 
 SASL, HTTP, UNUSED = 2, 3, 9  # added to the node's port
 
@@ -91,7 +91,7 @@ def bill(node, alice, bob, check):
     check.equal("a damaged file is named, with the line", (got.status, count("line 2 ", got.err)), (1, 1))
     assert node.start()
     check.eventually("a broker puts it aside and says so",
-                     lambda: (count(r"cannot be read \(invalid content", node.words()), len(list(Path("data").rglob("*.damaged")))), (1, 1))
+                     lambda: (count(r"cannot be read \(invalid content", node.words()), len(list(LivePath("data").rglob("*.damaged")))), (1, 1))
     check.equal("a clean stop", node.stop(), 0)
 
 

@@ -198,7 +198,7 @@ def deletion(cluster, node, connect, check):
     eventually(check, "enabling copies them again", lambda: (offset(c, "u", LOCAL), read(c, "u")), (40, records(0, 45)))
     configure(node, "u", "remote.storage.enable=false")
     eventually(check, "disabling raises the log start to the local start", lambda: offset(c, "u", EARLIEST), 40)
-    eventually(check, "and leaves the evidence of that", lambda: len(list(Path(store).glob("**/0.discarded.json"))), 1)
+    eventually(check, "and leaves the evidence of that", lambda: len(list(store.glob("**/0.discarded.json"))), 1)
     assert c.delete_topic("t") == c.delete_topic("u") == 0
     interrupted_claim = re.compile(r"/claims/.*\.rookery-partial$")  # by the kill above; see doc/reference/tiered-storage.md
     eventually(check, "only the owner and its claim remain", lambda: sorted(

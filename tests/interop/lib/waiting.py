@@ -20,3 +20,6 @@ class LivePath(PosixPath):
 
     def glob(self, pattern):
         return (self / name for name in glob.glob(pattern, root_dir=self, recursive=True, include_hidden=True))
+
+    def rglob(self, pattern):
+        return self.glob("**/" + pattern)
