@@ -705,8 +705,13 @@ START_TEST(a_replica_is_replaced_only_under_another_leader)
 
 	/* Only its return to the ISR may end its membership of the ELR, so it must not wait for that. It is no witness. */
 	struct meta_log_report r;
-	(void)core_apply(t0(), &(struct core_event){ .kind = CORE_ON_PROGRESS });
-	pass(1000);
+	ck_assert_int_eq(core_apply(t0(), &(struct core_event){ .kind = CORE_ON_FETCH_DUE }).action, CORE_ASK_END);
+	for (int64_t leader_end = 1; leader_end >= 0; leader_end--) { /* it has reached a high watermark that is too low */
+		ck_assert(!core_misplaced(b.core));
+		(void)core_apply(t0(), &(struct core_event){ .kind = CORE_ON_LISTED_END, .offset = leader_end });
+		(void)core_apply(t0(), &(struct core_event){ .kind = CORE_ON_PROGRESS });
+		pass(1000);
+	}
 	ck_assert(rk_uuid_eq(assign_directory(), st_dir_id(b.dir)));
 	partition_is(1, 0, -1, others, 0, true);
 	ck_assert(core_log_report(t0(), META_LOG_TRUSTED, &r) && r.trust == META_LOG_LOST);

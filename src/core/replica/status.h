@@ -15,7 +15,7 @@ enum __attribute__((packed)) core_health {
 	CORE_UNCONFIRMED, /* usable, but this process has not been in the ISR under a leader */
 	CORE_CONFIRMED,
 	CORE_REFILLING,   /* it replaces an incomplete replica, and the controller must not elect it */
-	CORE_REFILLED,    /* the same, and it has reached a leader's high watermark */
+	CORE_REFILLED,    /* the same, and it has every committed record */
 	/* These accept no records. */
 	CORE_BROKEN,      /* a write has failed */
 	CORE_INCOMPLETE,  /* files of its log are missing, and it is the only replica */
@@ -41,6 +41,7 @@ struct core_following {
 	int32_t start_epoch;    /* the log start hides none of the leader's records */
 	int32_t tail_epoch;     /* fetches compare the uncommitted records */
 	bool lacks_producers;   /* if the log is empty, it asks for the leader's before it fetches */
+	int64_t refill_end;     /* the leader's end as last listed. A new leader's high watermark can be too low */
 	int64_t former_high;    /* a log that this one replaces was committed up to here; 0: there is none */
 	struct core_copy {      /* a copy from an empty log; zero: there is none */
 		int64_t safe_end;       /* no gap below it hides a tombstone that the log needs */

@@ -318,7 +318,7 @@ on_progress(struct core_status *s, struct core_following *f, facts *x, event *e)
 	struct core_copy *c = &f->copy;
 	bool reached = x->log.end >= e->high;
 
-	if (reached && s->health == CORE_REFILLING)
+	if (reached && s->health == CORE_REFILLING && x->log.end >= f->refill_end)
 		s->health = CORE_REFILLED;
 	if (x->log.end == e->offset)
 		return CORE_PROCEED;
@@ -386,15 +386,16 @@ may_have_missed_restart(facts *x, int64_t cut)
 /* Once the leader may have seen the position of an empty log, that log must not go back, even if the response is
  * lost. */
 static decision
-on_fetch_due(struct core_following *f, facts *x)
+on_fetch_due(const struct core_status *s, struct core_following *f, facts *x)
 {
 	bool has_records = x->log.start < x->log.end;
+	bool lacks_end = s->health == CORE_REFILLING && f->tail_epoch != x->leader_epoch;
 
 	if (has_records && probe(x, CORE_LAST_EPOCH, 0) == ST_EPOCH_UNREAD) /* the leader would not compare the logs */
 		return back_off(RK_KAFKA_STORAGE_ERROR);
 	note_fetch(&f->copy, x);
 	f->lacks_producers &= x->log.end > 0 && !has_records;
-	if (f->lacks_producers || start_is_doubtful(f, x) || tail_is_doubtful(f, x))
+	if (lacks_end || f->lacks_producers || start_is_doubtful(f, x) || tail_is_doubtful(f, x))
 		return act(CORE_ASK_END);
 	verify(f, x, CORE_VERIFIES_TAIL | (is_empty(x) ? CORE_VERIFIES_START : 0));
 	return act(CORE_PROCEED);
@@ -469,6 +470,7 @@ on_served(struct core_following *f, facts *x, event *e)
 static decision
 on_listed_end(struct core_following *f, facts *x, event *e)
 {
+	f->refill_end = e->err == RK_OK ? e->offset : 0;
 	if (e->err != RK_OK) {
 		verify(f, x, CORE_VERIFIES_TAIL);
 		f->lacks_producers = false;
@@ -564,6 +566,7 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 	case CORE_ON_REPLACED:
 		s->health = CORE_REFILLING;
 		f->former_high = e->high;
+		f->tail_epoch = -1;
 		break;
 	case CORE_ON_EPOCH_NEEDED:
 		return on_epoch_needed(s, x, e->epoch);
@@ -579,7 +582,7 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 		f->lacks_producers |= x->mirror.read_only && e->fresh;
 		return act(e->rejoins ? on_rejoined(s, f, x) : CORE_PROCEED);
 	case CORE_ON_FETCH_DUE:
-		return on_fetch_due(f, x);
+		return on_fetch_due(s, f, x);
 	case CORE_ON_OUT_OF_RANGE:
 	case CORE_ON_DIVERGED:
 		return on_objection(s, x, e);

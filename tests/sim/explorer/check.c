@@ -46,6 +46,17 @@ ex_check_deletion(const struct ex_state *s, uint8_t follower, uint8_t offset)
 	}
 }
 
+/* Elections that compare no logs trust a member of the ELR as soon as it has reported its directory. */
+void
+ex_check_refilled(const struct ex_state *s, uint8_t b)
+{
+	const struct ex_broker *k = &s->broker[b];
+
+	if (k->electable && has_committed(s, &s->broker[k->leader].log, EX_RECORDS_MAX)
+	    && !has_committed(s, &k->log, EX_RECORDS_MAX))
+		ex_fail("an eligible replica ends its refill without a committed record");
+}
+
 bool
 ex_had_accident(const struct ex_state *s)
 {

@@ -119,7 +119,7 @@ struct ex_broker {
 	struct ex_details { /* zero unless the scope is detailed */
 		uint8_t health; /* from CORE_REFILLING on; trust tells the others apart */
 		uint8_t in_isr, reported_lost, isr, fork_epoch;
-		uint8_t former_high;
+		uint8_t refill_end, former_high;
 		uint8_t safe_end, source_cleaned, copy_epoch, reached_high; /* UINT8_MAX stands for INT64_MAX */
 	} details;
 	uint8_t diverged; /* for the checker: since its last accepted fetch, it was told of a divergence at a log start */
@@ -229,6 +229,7 @@ struct core_decision ex_replica_step(struct ex_state *, uint8_t broker, struct c
 void ex_check(struct ex_state *); /* also notes new promises */
 void ex_check_prefix(struct ex_state *, uint8_t leader, uint8_t follower);
 void ex_check_truncation(const struct ex_state *, uint8_t follower, uint8_t offset);
+void ex_check_refilled(const struct ex_state *, uint8_t broker);
 void ex_check_deletion(const struct ex_state *, uint8_t follower, uint8_t offset); /* of the records from there on */
 void ex_promises_reset(struct ex_state *);
 bool ex_had_accident(const struct ex_state *); /* a replica has lost records, and has not caught up since */

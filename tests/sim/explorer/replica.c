@@ -109,17 +109,20 @@ step(struct ex_state *s, uint8_t b, const struct core_event *e)
 		.role = k->leader == b ? CORE_LEADER : k->leader == EX_NOBODY ? CORE_LEADERLESS : CORE_FOLLOWER };
 	struct core_status status = { .health = d->health != 0 ? d->health : k->trust == EX_IN_SYNC ? CORE_CONFIRMED : 0 };
 	struct core_following f = { .start_epoch = k->start_verified ? epoch : -1, .tail_epoch = k->tail_verified ? epoch : -1,
-		.former_high = d->former_high,
+		.former_high = d->former_high, .refill_end = d->refill_end,
 		.copy = { .safe_end = widen(d->safe_end), .source_cleaned = widen(d->source_cleaned), .epoch = d->copy_epoch,
 			.reached_high = d->reached_high } };
 	struct core_decision decision = core_replica_step(&status, &f, &x, e);
 
 	k->start_verified = f.start_epoch == epoch;
 	k->tail_verified = f.tail_epoch == epoch;
+	if (status.health == CORE_REFILLED && d->health == CORE_REFILLING)
+		ex_check_refilled(s, b);
 	if (status.health == CORE_CONFIRMED)
 		k->trust = EX_IN_SYNC;
 	d->health = status.health >= CORE_REFILLING ? status.health : 0;
 	d->former_high = (uint8_t)f.former_high;
+	d->refill_end = status.health == CORE_REFILLING ? (uint8_t)f.refill_end : 0;
 	if (!ex_scope->compacts || f.copy.safe_end == 0) /* the rest has no further effect */
 		f.copy = (struct core_copy){ 0 };
 	d->safe_end = (uint8_t)rk_min(f.copy.safe_end, UINT8_MAX);
