@@ -78,7 +78,6 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_beyond(log, candidate)));
 }
 
-/* This may only make an election wait: the further records may be committed, and the other start may be damaged. */
 static bool
 missed_deletion(const struct meta_log_report *log, const struct meta_log_report *other)
 {
@@ -156,23 +155,17 @@ best_successor(const struct election *e, const struct meta_contender *candidate)
 	return best;
 }
 
-/* Among equal logs, the one with the latest start that so many replicas have reached. The others delete their records
- * below a leader's start, so one witness is not enough to elect. */
+/* Among equal logs, the one with the latest start, below which the others then delete their records. The manifest
+ * protects that offset, but a loss of files can raise it too. */
 static const struct meta_contender *
-latest_start(const struct election *e, const struct meta_contender *best, int32_t witnesses_min)
+latest_start(const struct election *e, const struct meta_contender *best)
 {
 	if (is_trusted(best) || best->log->start < 0)
 		return best;
-	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
-		int32_t witnesses = 0;
-		if (c->log == NULL || c->log->deleted <= best->log->start || c->log->end != best->log->end
-		    || !meta_log_covers(c->log, best->log) || is_better(best->log, c->log))
-			continue;
-		for (const struct meta_contender *w = e->begin; w < e->end; w++)
-			witnesses += w->log != NULL && w->log->start >= c->log->start;
-		if (witnesses >= witnesses_min)
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		if (c->log != NULL && c->log->trust != META_LOG_LOST && missed_deletion(best->log, c->log)
+		    && c->log->end == best->log->end && meta_log_covers(c->log, best->log))
 			best = c;
-	}
 	return best;
 }
 
@@ -274,7 +267,7 @@ lacking(const struct election *e, const struct meta_log_report *best)
 static struct meta_verdict
 elect(const struct election *e, const struct meta_contender *best)
 {
-	return (struct meta_verdict){ .leader = latest_start(e, best, 2)->id, .lacking = lacking(e, best->log) };
+	return (struct meta_verdict){ .leader = latest_start(e, best)->id, .lacking = lacking(e, best->log) };
 }
 
 /* An offline replica has had the accident, so a candidate that is a witness has not. The repair needs a leader. */
@@ -290,7 +283,7 @@ prove(const struct election *e, const struct meta_contender *candidate, const st
 		return meta_verdict_wait(META_WAIT_FORK, candidate->id);
 	if (!confirmed && (broker = had_more(e, best->log)) >= 0)
 		return meta_verdict_wait(META_WAIT_COPY, broker);
-	if (restores_deleted(e, latest_start(e, best, 2)))
+	if (restores_deleted(e, latest_start(e, best)))
 		return meta_verdict_wait(META_WAIT_DELETION, best->id);
 	return elect(e, best);
 }
@@ -313,9 +306,8 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 
 	if (v.leader < 0 && v.wait == META_WAIT_REPORT && await == META_AWAIT_ALL)
 		return v;
-	/* Running replicas respond soon, and may improve the choice or confirm a later start. */
-	bool one_start = latest_start(&e, best, 1) == latest_start(&e, best, 2);
-	int32_t silent = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed || !one_start, false, false);
+	/* Running replicas respond soon, and may improve the choice. */
+	int32_t silent = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed, false, false);
 	if (silent >= 0)
 		return meta_verdict_wait(META_WAIT_REPORT, silent);
 	if (v.leader < 0 && await != META_AWAIT_ALL) {

@@ -330,7 +330,6 @@ log_of(const struct work *w, int32_t id)
 	return report_of(w, id, false);
 }
 
-/* An unclean election does not wait for absent replicas, without which a leader cannot repair a doubtful batch. */
 static const struct meta_log_report *
 contending_log(const struct work *w, int32_t id)
 {
