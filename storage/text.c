@@ -2,6 +2,9 @@
 #include "storage/text.h"
 #include "storage/file.tbl"
 
+const char *const st_segment_files[ST_SEGMENT_FILES] = { ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX,
+	ST_FILE_TXN_INDEX };
+
 static bool
 until(struct rk_str *rest, char stop, struct rk_str *piece)
 {
@@ -54,6 +57,14 @@ st_text_head(struct rk_str *rest, int64_t *count)
 	if (!st_text_line(rest, &line) || !st_text_int(&line, 0, &version) || version != 0)
 		return false;
 	return st_text_line(rest, &line) && st_text_int(&line, 0, count);
+}
+
+bool
+st_text_ends(const char *name, const char *tail)
+{
+	size_t n = strlen(name), t = strlen(tail);
+
+	return n > t && strcmp(name + n - t, tail) == 0;
 }
 
 const char *

@@ -11,6 +11,9 @@ bool st_text_word(struct rk_str *line, struct rk_str *word);
 bool st_text_int(struct rk_str *line, int64_t min, int64_t *);
 /* The two head lines: version 0 and the count. */
 bool st_text_head(struct rk_str *rest, int64_t *count);
+bool st_text_ends(const char *name, const char *tail); /* and is longer than the tail */
+enum { ST_SEGMENT_FILES = 4 };
+extern const char *const st_segment_files[ST_SEGMENT_FILES]; /* the suffixes of a segment's records and its indexes */
 /* Parses the name of a file that begins with a 20-digit offset, such as a segment or its index. Returns the rest of the
  * name (".log"), or NULL if it is no such name. */
 const char *st_text_offset_name(const char *name, int64_t *offset);

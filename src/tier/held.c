@@ -1,16 +1,15 @@
 /* held.c - a topic stays tiered until there is evidence that its tiering was disabled.
  *
  * Metadata that was rolled back can lack remote.storage.enable=true too, and a log that is not tiered starts at its
- * first local segment. So each log directory has an empty file for each tiered topic. A topic that has the file but not
+ * first local segment. So each log directory's manifest lists the tiered topics. A topic that is listed but lacks
  * the config is held: its remote records stay readable, and nothing is copied or expires. */
 #include "base/logging/rare.h"
 #include "src/tier/owner.h"
-#include "storage/file.tbl"
+#include "storage/dir/inventory.h"
 
 struct tiered_topic {
 	struct rk_node node;
 	struct rk_uuid id;
-	bool saved; /* by this process. The directory's next checkpoint makes the file durable */
 	bool held;
 };
 
@@ -42,66 +41,35 @@ add(struct tier *t, struct rk_uuid id)
 	return e;
 }
 
-/* --- The files */
-
-static bool
-path_of(const struct tier *t, uint32_t dir, struct rk_uuid id, char to[PATH_MAX])
-{
-	struct st_dir *d = core_dir(t->core, dir);
-	char text[RK_UUID_TEXT];
-
-	return !st_dir_failed(d)
-	    && snprintf(to, PATH_MAX, "%s/" ST_FILE_TIERED_TOPIC "%s", st_dir_path(d), rk_uuid_text(id, text)) < PATH_MAX;
-}
+/* --- The manifests */
 
 static void
-save(struct tier *t, struct tiered_topic *e)
+save(struct tier *t, const struct tiered_topic *e, bool tiered)
 {
-	char path[PATH_MAX];
-	struct rk_file *file;
-
-	if (e->saved)
-		return;
-	e->saved = true;
-	for (uint32_t i = 0; i < core_dirs(t->core); i++) {
-		if (!path_of(t, i, e->id, path))
-			continue;
-		if (rk_file_open(t->env, path, RK_OPEN_CREATE, &file) == RK_OK)
-			rk_file_drop(file);
-		else
-			e->saved = false;
-	}
+	for (uint32_t i = 0; i < core_dirs(t->core); i++)
+		st_inventory_set_tiered(core_dir(t->core, i), e->id, tiered);
 }
 
-/* If a file stays, the next start holds the topic, and releases it again. */
+/* If a crash comes first, the next start holds the topic, and releases it again. */
 static void
 forget(struct tier *t, struct tiered_topic *e)
 {
-	char path[PATH_MAX];
-
-	for (uint32_t i = 0; i < core_dirs(t->core); i++)
-		if (path_of(t, i, e->id, path))
-			(void)!rk_path_remove(t->env, path);
+	save(t, e, false);
 	rk_map_del(&t->tiered_topics, &e->node);
 	rk_mem_put(e);
 }
 
 static void
-on_listed(void *tier, const char *name, bool is_dir)
+on_listed(void *tier, struct rk_uuid id)
 {
-	const char *text = rk_after_prefix(name, ST_FILE_TIERED_TOPIC);
-	struct rk_uuid id;
-
-	if (!is_dir && text != NULL && rk_uuid_parse(rk_str_of(text), &id))
-		add(tier, id);
+	add(tier, id);
 }
 
 void
 tier_held_load(struct tier *t)
 {
 	for (uint32_t i = 0; i < core_dirs(t->core); i++)
-		if (!st_dir_failed(core_dir(t->core, i)))
-			(void)!rk_dir_list(t->env, st_dir_path(core_dir(t->core, i)), on_listed, t);
+		st_inventory_each_tiered(core_dir(t->core, i), on_listed, t);
 }
 
 void
@@ -131,7 +99,7 @@ tier_holds(struct core_tiering *hooks, const struct core_topic *topic)
 		forget(t, e);
 		return false;
 	}
-	save(t, e);
+	save(t, e, true);
 	e->held = !conf->remote_storage_enable;
 	return e->held;
 }
@@ -181,8 +149,6 @@ tier_held_review(struct tier *t)
 			RK_RARE("tier: a held topic is released");
 			forget(t, e);
 			core_tiering_release(topic);
-		} else {
-			save(t, e);
 		}
 	}
 }

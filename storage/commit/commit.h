@@ -13,7 +13,7 @@ struct st_log;
 enum st_round {
 	ST_ROUND_PLAIN,      /* all changed files, at once */
 	ST_ROUND_COMMIT,     /* the same as part of a group; the log's later records wait for it */
-	ST_ROUND_TAG,        /* only the folder, as part of a group */
+	ST_ROUND_TAG,        /* no file, but only the tag in the manifest, as part of a group */
 	ST_ROUND_CHECKPOINT, /* all changed files, in the background */
 };
 

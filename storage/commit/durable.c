@@ -110,9 +110,3 @@ st_durable_take_names(struct st_log *l)
 {
 	l->hot->folder_dirty = l->hot->root_dirty = false;
 }
-
-void
-st_durable_take_tag(struct st_log *l)
-{
-	l->hot->folder_dirty = false;
-}

@@ -39,5 +39,4 @@ void st_durable_tail_removed(struct st_log *);  /* bytes after the last batch */
 /* A round has taken these into its list of files. If the round fails, so does the log. */
 void st_durable_take_segment(struct st_segment *);
 void st_durable_take_names(struct st_log *);
-void st_durable_take_tag(struct st_log *); /* the folder alone */
 #endif

@@ -2,17 +2,7 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 
-enum { UNUSED_MS = 5000 }; /* by then, the removal of a tag has been synced */
-
-bool
-st_tag_path(const struct st_log *l, int64_t segment, uint64_t tag, char to[PATH_MAX])
-{
-	char suffix[32];
-
-	rk_assert(segment >= 0);
-	snprintf(suffix, sizeof suffix, ".%016" PRIx64 ST_FILE_JOURNAL_TAG, tag);
-	return st_segment_path(l, segment, suffix, to);
-}
+enum { UNUSED_MS = 5000, HEADS_MAX = 3 * ST_COPY_HEAD + ST_NAME_HEAD + ST_NAME_MAX };
 
 static void
 free_journal(struct st_journal *j)
@@ -28,13 +18,20 @@ bool
 st_journal_accepts(const struct st_dir *d, uint64_t bytes)
 {
 	return d->journal != NULL && d->journal->ring.state == ST_RING_OPEN
-	    && bytes + 2 * ST_COPY_HEAD <= st_ring_payload_max(&d->journal->ring);
+	    && bytes + HEADS_MAX <= st_ring_payload_max(&d->journal->ring);
+}
+
+/* The size of the entry with the log's name. The zone that a log pins has one. */
+static uint32_t
+name_bytes(const struct st_log *l)
+{
+	return l->copies->zone == ST_NO_ZONE ? ST_COPY_HEAD + ST_NAME_HEAD + l->entry->topic_len : 0;
 }
 
 bool
 st_journal_has_room(struct st_log *l)
 {
-	return st_ring_make_room(&l->dir->journal->ring, (uint32_t)l->hot->commit.bytes + 2 * ST_COPY_HEAD);
+	return st_ring_make_room(&l->dir->journal->ring, (uint32_t)l->hot->commit.bytes + 2 * ST_COPY_HEAD + name_bytes(l));
 }
 
 static void
@@ -46,6 +43,23 @@ add_entry(struct st_ring *r, uint64_t tag, uint32_t pos, uint32_t len)
 	r->len += ST_COPY_HEAD + len;
 }
 
+static void
+add_name(struct st_ring *r, struct st_log *l)
+{
+	const struct st_entry *e = l->entry;
+	uint8_t *to = r->frame.bytes + r->len + ST_COPY_HEAD;
+	struct rk_uuid id;
+
+	(void)!st_log_topic_id(l, &id);
+	rk_put64(to, e->tag.number);
+	rk_put64(to + 8, (uint64_t)e->tag.segment);
+	rk_put64(to + 16, r->dir->manifest->durable);
+	rk_put32(to + 24, (uint32_t)e->partition);
+	memcpy(to + 28, id.id, sizeof id.id);
+	memcpy(to + ST_NAME_HEAD, e->topic, e->topic_len);
+	add_entry(r, 0, 0, ST_NAME_HEAD + e->topic_len);
+}
+
 /* The CRC shows whether the page cache still has the bytes: it may drop a page whose writeback has failed. */
 bool
 st_journal_copy(struct st_log *l)
@@ -54,13 +68,16 @@ st_journal_copy(struct st_log *l)
 	const struct st_commit_log *waiting = &l->hot->commit;
 	const struct st_segment *s = st_log_active(l);
 	struct st_copies *c = l->copies;
-	uint8_t *to = j->ring.frame.bytes + j->ring.len + 2 * ST_COPY_HEAD;
+	uint8_t *to = j->ring.frame.bytes + j->ring.len + name_bytes(l) + 2 * ST_COPY_HEAD;
 	uint32_t len = (uint32_t)waiting->bytes;
 
 	rk_assert(c->segment == s->base && len <= s->bytes && rk_list_empty(&c->in_frame));
 	rk_assert(s->base <= waiting->from && waiting->from <= l->stable);
+	rk_assert(l->entry->tag.number == c->tag && l->entry->tag.edit <= l->dir->manifest->durable);
 	if (s->log == NULL || rk_file_read(s->log, s->bytes - len, to, len) != RK_OK || rk_crc32c(0, to, len) != waiting->crc)
 		return false;
+	if (c->zone == ST_NO_ZONE)
+		add_name(&j->ring, l);
 	add_entry(&j->ring, c->tag, (uint32_t)(l->stable - s->base), 0);
 	add_entry(&j->ring, c->tag, s->bytes - len, len);
 	c->from = waiting->from;
@@ -152,22 +169,26 @@ new_copies(struct st_log *l, struct st_tag tag)
 void
 st_journal_tag(struct st_log *l)
 {
-	struct st_tag tag = { st_log_active(l)->base, rk_chance(st_log_env(l)) };
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	if (!st_tag_path(l, tag.segment, tag.number, path) || st_durable_create(l, path, &f) != RK_OK)
-		return;
-	rk_file_drop(f);
-	l->copies = new_copies(l, tag);
+	if (!l->dir->manifest->needs_snapshot)
+		l->copies = new_copies(l, (struct st_tag){ st_log_active(l)->base, rk_chance(st_log_env(l)) | 1, 0 });
 }
 
 bool
-st_journal_adopt(struct st_log *l, struct st_tag tag, const struct st_ring_position *at)
+st_journal_claim(struct st_log *l)
+{
+	if (l->copies == NULL || l->entry->tag.number == l->copies->tag)
+		return false;
+	l->entry->tag = (struct st_tag){ l->copies->segment, l->copies->tag, l->dir->manifest->edits + 1 };
+	st_manifest_note(l->dir, l->entry);
+	return true;
+}
+
+bool
+st_journal_adopt(struct st_log *l, const struct st_ring_position *at)
 {
 	if (l->dir->journal == NULL || !st_ring_continue(&l->dir->journal->ring, at))
 		return false;
-	l->copies = new_copies(l, tag);
+	l->copies = new_copies(l, l->entry->tag);
 	l->copies->to = l->end;
 	l->copies->zone = st_ring_pin_oldest(&l->dir->journal->ring);
 	st_checkpoint_count(l, 0);
@@ -194,18 +215,18 @@ st_journal_leave(struct st_log *l, bool deleted)
 	l->dir->journal_tidy_ms = rk_now(st_log_env(l)) + UNUSED_MS;
 }
 
-enum rk_err
+void
 st_journal_untag(struct st_log *l)
 {
 	const struct st_copies *c = l->copies;
-	char path[PATH_MAX];
 
-	rk_assert(l->synced >= rk_min(c->to, l->end));
-	enum rk_err err = st_tag_path(l, c->segment, c->tag, path) ? st_durable_remove(l, path) : RK_KAFKA_STORAGE_ERROR;
-	if (!rk_list_empty(&c->in_frame)) /* that write will not call the watcher any more */
+	rk_assert(c == NULL || l->synced >= rk_min(c->to, l->end));
+	if (l->entry->tag.number != 0)
+		st_manifest_retract(l->dir, l->entry);
+	l->entry->tag.number = 0;
+	if (c != NULL && !rk_list_empty(&c->in_frame)) /* that write will not call the watcher any more */
 		st_commit_request(l);
 	st_journal_leave(l, true);
-	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
 /* --- the file */
@@ -229,12 +250,20 @@ st_dir_journal(struct st_dir *d, uint32_t bytes)
 	}
 }
 
+/* The next start would then miss the file, if it were removed or begun anew. */
+static bool
+may_have_old_tags(const struct st_dir *d)
+{
+	return d->manifest->retracts > d->manifest->durable;
+}
+
 void
 st_journal_open(struct st_dir *d)
 {
 	struct st_journal *j = d->journal;
 
-	if (j == NULL || j->ring.state != ST_RING_CLOSED || d->failed || rk_now(d->env) < j->retry_ms)
+	if (j == NULL || j->ring.state != ST_RING_CLOSED || d->failed || rk_now(d->env) < j->retry_ms
+	    || (j->tags == 0 && may_have_old_tags(d)))
 		return;
 	j->retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
 	if (!st_dir_has_unrecovered(d))
@@ -267,7 +296,7 @@ st_journal_tidy(struct st_dir *d)
 	d->journal_tidy_ms = rk_now(d->env) + UNUSED_MS;
 	if (j != NULL && j->tags > 0) {
 		continue_or_release(d);
-	} else if (!st_dir_has_unrecovered(d) && st_journal_remove(d)) {
+	} else if (!may_have_old_tags(d) && !st_dir_has_unrecovered(d) && st_journal_remove(d)) {
 		if (j != NULL)
 			st_ring_free(&j->ring);
 		d->journal_tidy_ms = INT64_MAX;

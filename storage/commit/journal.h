@@ -4,14 +4,16 @@
  * also copied to a ring (ring.h), and are durable when they are there. The checkpoint syncs the segments before the
  * copies are overwritten. A start after a crash writes the copies into the segments again (storage/recovery/redo.h).
  *
- * A segment that may have copies has a *tag* beside it, an empty file <base>.<16 hex>.journaled, and the copies carry
- * that number. They follow a folder that is renamed, and are void once the tag is removed: before a truncation
- * returns, and before compaction reads the segment. Under one tag, a position never holds two different batches.
+ * A log that may have copies has a *tag* in the manifest: a segment, and a random number that the copies carry. They
+ * are void once the tag is retracted, which precedes any change to the segment's records. So under one tag, a position
+ * never holds two different batches.
  *
  * The entries of a frame, numbers big-endian:
  *
  *	a copy  u64 tag, u32 position in the segment, u32 length, whole batches
  *	a mark  u64 tag, u32 the log's durable offset relative to the segment, u32 0. A log that ends below it is damaged
+ *	a name  u64 0, u32 0, u32 length, u64 tag, u64 segment, u64 an edit of the manifest that has the tag, u32 partition,
+ *	        the topic's ID and its name. One precedes the copies that a log needs, in case the manifest is lost
  *
  * A copy is written only when its tag and all earlier records of its log are durable. */
 #ifndef ST_JOURNAL_H
@@ -19,14 +21,15 @@
 #include "base/list.h"
 #include "storage/commit/ring.h"
 
-enum { ST_COPY_HEAD = 16, ST_COPY_MAX = ST_WRITE_MAX / 2 };
+enum { ST_COPY_HEAD = 16, ST_COPY_MAX = ST_WRITE_MAX / 2, ST_NAME_HEAD = 44 };
 
 struct st_log;
 struct st_sync;
 
 struct st_tag {
 	int64_t segment;
-	uint64_t number;
+	uint64_t number; /* 0: there is no tag */
+	uint64_t edit;   /* of the manifest, that has it; not stored */
 };
 
 /* What a log with a tag has in the journal. */
@@ -60,13 +63,12 @@ bool st_journal_has_room(struct st_log *);
 bool st_journal_copy(struct st_log *); /* false: they cannot be read back */
 void st_journal_write(struct st_dir *); /* the watchers are called when the copies are durable */
 
-bool st_tag_path(const struct st_log *, int64_t segment, uint64_t tag, char to[PATH_MAX]);
-/* Tags the active segment if it can. The caller starts a commit round at once, which makes the name durable. */
+/* Chooses a tag for the active segment, if the manifest can be written. The caller starts a round at once. */
 void st_journal_tag(struct st_log *);
+bool st_journal_claim(struct st_log *); /* that round's files are synced. True: the manifest has got a new tag */
 /* A recovered log keeps its tag, and the ring its copies. False: the ring cannot continue. */
-bool st_journal_adopt(struct st_log *, struct st_tag, const struct st_ring_position *);
-/* Removes the tag, not durably. The segment is synced. */
-rk_must_use enum rk_err st_journal_untag(struct st_log *);
+bool st_journal_adopt(struct st_log *, const struct st_ring_position *);
+void st_journal_untag(struct st_log *); /* retracts the tag. Its segment is synced */
 /* The log is freed. Unless it is deleted, its copies stay for the next start. */
 void st_journal_leave(struct st_log *, bool deleted);
 

@@ -17,7 +17,7 @@
  * left after ST_RETIRE_MS even if it has room, the checkpoint then frees it, and what new frames have not overwritten
  * after ST_ERASE_MS is zeroed. An erased zone begins with an empty frame whose secret is 0, so a start skips it.
  *
- * Earlier releases know no zones, and look for frames in every block. They replay this file, and this release theirs.
+ * The files of earlier releases may have no zones, and then a frame can be in any block.
  *
  * The secret keeps a client's bytes, and the frames of an earlier ring, from passing for a frame. */
 #ifndef ST_RING_H

@@ -174,12 +174,8 @@ release_copies(struct st_log *l, const struct st_sync *r)
 {
 	if (l->copies == NULL || !st_journal_round_over(l))
 		return;
-	if (l->copies->segment == st_log_active(l)->base && !r->settles && l->dir->journal->ring.state == ST_RING_OPEN)
-		return;
-	enum rk_err err = st_journal_untag(l);
-	if (err != RK_OK)
-		st_log_break(l, "a file could not be removed", err);
-	l->again = true;
+	if (l->copies->segment != st_log_active(l)->base || r->settles || l->dir->journal->ring.state != ST_RING_OPEN)
+		st_journal_untag(l);
 }
 
 static void
@@ -213,7 +209,7 @@ finish_round(struct st_sync *r)
 {
 	struct st_log *l = r->log;
 
-	rk_assert(r->left == 0 && r->count > 0);
+	rk_assert(r->left == 0);
 	rk_list_del(&r->in_dir);
 	for (uint32_t i = 0; i < r->count; i++)
 		rk_file_drop(r->file[i]);
@@ -242,16 +238,19 @@ listed(struct st_waiter *w, enum rk_err err)
 {
 	struct st_sync *r = rk_of(w, struct st_sync, listing);
 
-	(void)err;
+	if (err != RK_OK && r->log != NULL && r->log->entry->tag.edit > r->dir->manifest->durable)
+		st_journal_untag(r->log);
 	r->left = 0;
 	finish_round(r);
 }
 
-/* No record is reported as durable before the manifest expects its segment. */
+/* No record is reported as durable before the manifest expects its segment, or copied before it has the tag. */
 static bool
 awaits_manifest(struct st_sync *r)
 {
-	if (r->log == NULL || !st_account_synced(r->log, rk_min(r->target, r->log->end)))
+	bool lists = r->log != NULL && r->kind != ST_ROUND_TAG && st_account_synced(r->log, rk_min(r->target, r->log->end));
+
+	if (r->log == NULL || (!st_journal_claim(r->log) && !lists))
 		return false;
 	r->listing.done = listed;
 	st_manifest_await(r->dir, &r->listing);
@@ -268,7 +267,7 @@ synced(void *arg, enum rk_err err)
 		r->dir->commit.completed++;
 	if (r->err == RK_OK)
 		r->err = err;
-	if (r->left == 1 && r->err == RK_OK && r->kind != ST_ROUND_TAG && (st_verify_begin(r, synced) || awaits_manifest(r)))
+	if (r->left == 1 && r->err == RK_OK && (st_verify_begin(r, synced) || awaits_manifest(r)))
 		return;
 	if (--r->left == 0)
 		finish_round(r);
@@ -297,13 +296,7 @@ static enum rk_err
 plan_round(struct st_log *l, struct st_sync *r, struct list *x)
 {
 	struct st_hot *h = l->hot;
-	char path[PATH_MAX];
 
-	if (r->kind == ST_ROUND_TAG && take_path(l, x, st_log_path(l, path)) == RK_OK) {
-		st_durable_take_tag(l);
-		return RK_OK;
-	}
-	r->kind = r->kind == ST_ROUND_TAG ? ST_ROUND_COMMIT : r->kind;
 	if (r->kind == ST_ROUND_COMMIT)
 		take_waiting(l);
 	if (st_checkpoint_begin(l) || st_checkpoint_catch_up(l))
@@ -331,7 +324,7 @@ st_log_start_round(struct st_log *l, enum st_round kind)
 		take_waiting(l);
 		return;
 	}
-	enum rk_err err = plan_round(l, &plan, &x);
+	enum rk_err err = kind == ST_ROUND_TAG ? RK_OK : plan_round(l, &plan, &x);
 	if (err != RK_OK) {
 		for (uint32_t i = 0; i < x.count; i++)
 			rk_file_drop(x.at[i]);
@@ -339,16 +332,18 @@ st_log_start_round(struct st_log *l, enum st_round kind)
 		st_log_break(l, "a file could not be opened for fsync", err);
 		return;
 	}
-	rk_assert(x.count > 0);
 	struct st_sync *r = rk_mem_get(sizeof *r + x.count * sizeof r->file[0]);
 	*r = plan;
 	rk_list_init(&r->listing.in);
 	r->left = r->count = x.count;
-	memcpy(r->file, x.at, x.count * sizeof r->file[0]);
+	for (uint32_t i = 0; i < x.count; i++)
+		r->file[i] = x.at[i];
 	rk_mem_put(x.at);
 	rk_list_add(&l->dir->syncs, &r->in_dir);
 	l->sync = r;
 	l->dir->commit.rounds += st_round_commits(r);
+	bool waits = kind == ST_ROUND_TAG ? awaits_manifest(r) : r->count > 0;
+	rk_assert(waits);
 	/* Otherwise the next commit of a log that does not use the journal would wait for the whole step. */
 	bool background = kind == ST_ROUND_CHECKPOINT && l->copies != NULL && l->copies->syncing_zone != ST_NO_ZONE;
 	for (uint32_t i = 0; i < r->count; i++) {
@@ -416,8 +411,6 @@ st_log_settle(struct st_log *l)
 static enum rk_err
 finish_wait(struct st_log *l, enum rk_err err)
 {
-	char path[PATH_MAX];
-
 	if (err == RK_OK)
 		err = st_verify_now(l);
 	if (err != RK_OK) {
@@ -434,12 +427,10 @@ finish_wait(struct st_log *l, enum rk_err err)
 	take_waiting(l);
 	st_commit_review(l);
 	rk_assert(l->start <= l->end);
-	if (l->copies != NULL && (err = st_journal_untag(l)) == RK_OK)
-		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+	if (l->copies != NULL)
+		st_journal_untag(l);
 	st_durable_take_names(l);
-	if (err != RK_OK)
-		st_log_break(l, "a file could not be removed", err);
-	return err;
+	return RK_OK;
 }
 
 enum rk_err

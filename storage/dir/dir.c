@@ -3,6 +3,7 @@
 #include "storage/dir/deletion.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
+#include "storage/text.h"
 #include "base/mem.h"
 
 struct rk_uuid
@@ -31,14 +32,6 @@ parse_name(const char *name, struct rk_str *topic, int32_t *partition)
 	return strcmp(name, "__cluster_metadata-0") != 0;
 }
 
-static bool
-ends(const char *name, const char *tail)
-{
-	size_t n = strlen(name), t = strlen(tail);
-
-	return n > t && strcmp(name + n - t, tail) == 0;
-}
-
 static void
 listed(void *arg, const char *name, bool is_dir)
 {
@@ -49,12 +42,12 @@ listed(void *arg, const char *name, bool is_dir)
 
 	if (!is_dir || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
 		return;
-	if (ends(name, "-delete")) {
+	if (st_text_ends(name, "-delete")) {
 		if (st_dir_file(d, name, path))
 			st_dir_remove_later(d, path, true, 0);
-	} else if (ends(name, "-stray")) {
+	} else if (st_text_ends(name, "-stray")) {
 		st_sweep_note(d, name);
-	} else if (ends(name, "-future")) {
+	} else if (st_text_ends(name, "-future")) {
 		st_future_listed(d, name);
 	} else if (parse_name(name, &topic, &partition)) {
 		st_dir_entry(d, topic, partition, true)->found = true;

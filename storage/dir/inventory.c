@@ -2,6 +2,8 @@
 #include "storage/dir/inventory.h"
 #include "storage/log/log_in.h"
 
+enum { WHOLE_TOPIC = INT32_MAX }; /* no partition has this number */
+
 struct st_entry *
 st_inventory_by_id(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, bool make)
 {
@@ -95,6 +97,8 @@ st_inventory_move(struct st_dir *from, struct st_dir *to, struct st_replica r)
 	for (enum st_point kind = ST_RECOVERY_POINT; kind < ST_POINTS; kind++)
 		st_account_set(to, e, kind, was->point[kind]);
 	e->gaps_end = rk_max(e->gaps_end, was->gaps_end);
+	if (was->tag.number != 0)
+		e->tag = (struct st_tag){was->tag.segment, was->tag.number, 0};
 	e->truncating |= was->truncating;
 	e->preallocated |= was->preallocated;
 	for (uint32_t i = 0; i < was->listed.count; i++)
@@ -106,7 +110,7 @@ st_inventory_move(struct st_dir *from, struct st_dir *to, struct st_replica r)
 	if (st_check_describe(e).records) /* it may be another history of the partition, whose records nobody has deleted */
 		st_account_set(to, e, ST_LOG_START, -1);
 	if (!from->was_clean && st_entry_file(to, e, "", path)) /* its recovery has to wait, but that journal does not */
-		(void)!st_redo_save_folder(from, path);
+		(void)!st_redo_save_folder(from, e->tag, path);
 }
 
 void
@@ -127,7 +131,7 @@ st_inventory_prune(struct st_dir *d)
 {
 	for (struct st_entry *e = st_entry_after(d, NULL), *next; e != NULL; e = next) {
 		next = st_entry_after(d, e);
-		if (!lacks_folder(e) || e->kept)
+		if (!lacks_folder(e) || e->kept || e->tiered)
 			continue;
 		if (!e->elsewhere) {
 			st_dir_forget(d, e);
@@ -154,6 +158,29 @@ st_inventory_is_elsewhere(struct st_dir *d, struct st_replica r)
 	const struct st_entry *e = by_id(d, r);
 
 	return e != NULL && e->elsewhere;
+}
+
+void
+st_inventory_set_tiered(struct st_dir *d, struct rk_uuid topic_id, bool tiered)
+{
+	struct st_entry *e = st_inventory_by_id(d, topic_id, WHOLE_TOPIC, tiered);
+
+	if (e != NULL && !tiered) {
+		st_dir_forget(d, e);
+	} else if (e != NULL && !e->tiered) {
+		e->tiered = true;
+		st_manifest_note(d, e);
+	}
+}
+
+void
+st_inventory_each_tiered(const struct st_dir *d, void (*fn)(void *arg, struct rk_uuid topic_id), void *arg)
+{
+	struct rk_uuid id;
+
+	for (const struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)
+		if (e->tiered && rk_uuid_parse(rk_str_of(e->topic + 1), &id))
+			fn(arg, id);
 }
 
 void

@@ -31,6 +31,10 @@ rk_must_use enum rk_err st_inventory_add_elsewhere(struct st_dir *, struct st_re
 bool st_inventory_is_elsewhere(struct st_dir *, struct st_replica);
 void st_inventory_remove(struct st_dir *, struct st_replica); /* the replica is removed: all but its folder's account */
 
+/* The topics that this broker has known as tiered (src/tier/held.c). A change is written in the background. */
+void st_inventory_set_tiered(struct st_dir *, struct rk_uuid topic_id, bool tiered);
+void st_inventory_each_tiered(const struct st_dir *, void (*fn)(void *arg, struct rk_uuid topic_id), void *arg);
+
 /* --- for storage: an entry whose name no topic can have, for a replica that is known only by its ID */
 struct st_entry *st_inventory_by_id(struct st_dir *, struct rk_uuid topic_id, int32_t partition, bool make);
 #endif

@@ -102,7 +102,7 @@ st_leftover_clear(struct st_dir *d, struct st_entry *e)
 	rk_assert(e->leftover != ST_NO_LEFTOVER && e->log == NULL && !e->found);
 	rk_assert(d->leftovers > 0);
 	if (st_entry_file(d, e, "", path))
-		err = e->leftover == ST_LEFTOVER_UNRECOVERED ? st_redo_save_folder(d, path) : RK_OK;
+		err = st_redo_save_folder(d, e->tag, path);
 	if (err == RK_OK)
 		err = e->leftover == ST_LEFTOVER_DELETE ? remove_in_place(d, path) : rename_stray(d, path);
 	if (err == RK_OK || err == RK_NOT_FOUND)
@@ -117,8 +117,12 @@ st_leftover_clear(struct st_dir *d, struct st_entry *e)
 enum rk_err
 st_leftover_add(struct st_dir *d, struct st_entry *e, enum st_leftover kind)
 {
+	struct st_tag tag = e->tag;
+
 	rk_assert(kind != ST_NO_LEFTOVER && e->leftover == ST_NO_LEFTOVER && e->log == NULL);
 	st_dir_drop_account(d, e);
+	if (kind == ST_LEFTOVER_UNRECOVERED)
+		e->tag = tag;
 	e->found = false;
 	e->left = true; /* no clean-shutdown marker may vouch for it */
 	e->leftover = kind;

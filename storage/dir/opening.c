@@ -1,7 +1,7 @@
 /* opening.c - opens the logs that a directory has found. See opening.h.
  *
- * Recovery has four steps, and each is done for all logs before the next: the check of the files (recover.c), the sync
- * and the comparison with the device, the removal of the journal's tags, and the accounts in the manifest. */
+ * Recovery has three steps, and each is done for all logs before the next: the check of the files (recover.c), the sync
+ * and the comparison with the device, and the accounts in the manifest. */
 #include "storage/dir/opening.h"
 #include "storage/log/log_in.h"
 #include "base/logging/rare.h"
@@ -84,6 +84,16 @@ start_of(struct st_log *l)
 	return bases.err;
 }
 
+/* Someone has put another topic's folder in the place of the one that the account describes. */
+static bool
+is_foreign(struct st_log *l)
+{
+	struct rk_uuid id;
+
+	return !rk_uuid_zero(l->entry->topic_id) && st_log_topic_id(l, &id) == RK_OK && !rk_uuid_zero(id)
+	    && !rk_uuid_eq(id, l->entry->topic_id);
+}
+
 static void
 begin(const struct st_opening *o, struct st_recovery *r)
 {
@@ -93,6 +103,8 @@ begin(const struct st_opening *o, struct st_recovery *r)
 	struct st_log *l = r->log = st_log_new(o->dir, e, o->rules, !clean);
 
 	if (!clean) {
+		if (e->tag.number != 0 && is_foreign(l))
+			st_journal_untag(l);
 		l->start = rk_max(0, e->start);
 		st_log_recover(r, rk_max(0, e->recovery));
 		return;
@@ -101,36 +113,6 @@ begin(const struct st_opening *o, struct st_recovery *r)
 	st_durable_open(l, l->end, l->end);
 	r->err = start_of(l);
 	l->start = rk_min(l->start, l->end);
-}
-
-static void
-remove_tags(struct st_recovery *all, uint32_t count)
-{
-	struct rk_file **folder = rk_mem_get(count * sizeof(struct rk_file *));
-	enum rk_err *result = rk_mem_get(count * sizeof *result);
-	uint32_t *owner = rk_mem_get(count * sizeof *owner), folders = 0;
-	char path[PATH_MAX];
-
-	for (uint32_t i = 0; i < count; i++) {
-		struct st_recovery *r = &all[i];
-		if (r->err == RK_OK && r->tags.count > 0 && r->log->dir->losses > 0) /* the tags may be the evidence */
-			r->err = st_manifest_settle(r->log->dir);
-		if (r->err != RK_OK || r->tags.count == 0 || (r->err = st_tags_unlink(r->log, &r->tags)) != RK_OK)
-			continue;
-		if (rk_file_open(st_log_env(r->log), st_log_path(r->log, path), RK_OPEN_READ, &folder[folders]) == RK_OK)
-			owner[folders++] = i;
-		else
-			/* Sync kept: it replaces the parallel sync below when no descriptor is free. */
-			r->err = rk_dir_sync(st_log_env(r->log), path);
-	}
-	rk_files_sync_wait(folder, result, folders);
-	for (uint32_t i = 0; i < folders; i++) {
-		all[owner[i]].err = result[i];
-		rk_file_drop(folder[i]);
-	}
-	rk_mem_put(folder);
-	rk_mem_put(result);
-	rk_mem_put(owner);
 }
 
 static void
@@ -153,6 +135,8 @@ finish(struct st_log *l)
 	rk_assert(l->start <= l->end && (l->stable == l->end || (l->stable < l->end && l->rules->cached)));
 	if (l->hot != NULL)
 		st_log_cut_ends(l);
+	if (l->copies == NULL)
+		st_journal_untag(l);
 	/* Last: while the recovery point stands above the end, a start after another crash does all of this again. */
 	st_log_lower_points(l);
 	if (l->hot != NULL && l->hot->rebuilt)
@@ -180,7 +164,6 @@ open_together(struct st_opening *all, uint32_t count)
 		if ((r[i].err = all[i].err) == RK_OK)
 			begin(&all[i], &r[i]);
 	st_logs_sync_recovered(r, count);
-	remove_tags(r, count);
 	for (uint32_t i = 0; i < count; i++)
 		if (r[i].err != RK_OK && r[i].log != NULL)
 			give_up(&r[i]);

@@ -28,7 +28,7 @@ st_replace_open(struct st_replace *r)
 
 	rk_assert(!r->running && !r->dir->failed);
 	close_file(r);
-	if (snprintf(path, sizeof path, "%s" ST_FILE_NEW, r->path) >= PATH_MAX)
+	if (snprintf(path, sizeof path, "%s" ST_FILE_DRAFT, r->path) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(r->dir->env, path, RK_OPEN_CREATE, &r->file);
 	return err == RK_OK ? rk_file_truncate(r->file, 0) : err;

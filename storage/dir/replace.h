@@ -1,6 +1,6 @@
 /* replace.h - replaces a file of a log directory in the background. Not for other layers.
  *
- * The text is written to <path>.new, synced and renamed. After a crash the file has either the old or the new text. */
+ * The text is written to <path>.tmp, synced and renamed. After a crash the file has either the old or the new text. */
 #ifndef ST_REPLACE_H
 #define ST_REPLACE_H
 #include "storage/dir/dir.h"

@@ -154,7 +154,7 @@ finish(struct st_replace *w, enum rk_err err)
 		if (w->cancelled)
 			RK_RARE("resume: a write is cancelled");
 		d->resume.changed = d->resume.due = true;
-		if (path_of(d, ST_FILE_NEW, path)) /* a full disk needs its space */
+		if (path_of(d, ST_FILE_DRAFT, path)) /* a full disk needs its space */
 			(void)!rk_path_remove(d->env, path);
 	}
 	if (err != RK_OK) {

@@ -142,7 +142,7 @@ note_name(void *arg, const char *name, bool is_dir)
 {
 	struct names *all = arg;
 
-	if (is_dir || (!st_text_is_written(name) && strstr(name, ST_FILE_JOURNAL_TAG) == NULL))
+	if (is_dir || !st_text_is_written(name))
 		return;
 	*(char **)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof *all->at) = rk_mem_str(name, strlen(name));
 	all->count++;

@@ -1,5 +1,6 @@
 /* sweep.c - see sweep.h. */
 #include "storage/integrity/sweep.h"
+#include "storage/text.h"
 #include "base/mem.h"
 #include "storage/integrity/aside.h"
 #include "storage/log/log_in.h"
@@ -36,17 +37,9 @@ struct contents {
 };
 
 static bool
-ends(const char *name, const char *tail)
-{
-	size_t n = strlen(name), t = strlen(tail);
-
-	return n > t && strcmp(name + n - t, tail) == 0;
-}
-
-static bool
 is_leftover(const char *name)
 {
-	return name[0] == '0' && (ends(name, ST_FILE_DELETED) || ends(name, ST_FILE_CLEANED));
+	return name[0] == '0' && (st_text_ends(name, ST_FILE_DELETED) || st_text_ends(name, ST_FILE_CLEANED));
 }
 
 static void
@@ -55,7 +48,7 @@ classify(void *arg, const char *name, bool is_dir)
 	struct contents *c = arg;
 
 	c->set_aside |= !is_dir && st_aside_is_name(name);
-	c->swap |= ends(name, ST_FILE_SWAP);
+	c->swap |= st_text_ends(name, ST_FILE_SWAP);
 	c->leftovers |= !is_dir && is_leftover(name);
 }
 
@@ -72,7 +65,7 @@ st_sweep_note(struct st_dir *d, const char *folder)
 	struct st_sweep *s = d->sweep;
 	const char *slash = strrchr(folder, '/'), *name = slash == NULL ? folder : slash + 1;
 
-	for (uint32_t i = 0; !ends(name, "-stray") && i < s->folders; i++) /* a stray's name is unique */
+	for (uint32_t i = 0; !st_text_ends(name, "-stray") && i < s->folders; i++) /* a stray's name is unique */
 		if (strcmp(s->folder[i].name, name) == 0)
 			return;
 	*(struct folder *)rk_mem_room((void **)&s->folder, s->folders, &s->cap, sizeof *s->folder) =
@@ -186,7 +179,7 @@ visit_folder(struct st_dir *d, struct folder *f)
 	int64_t now_ms = rk_now(d->env);
 	enum rk_err err = st_dir_file(d, f->name, path) ? rk_dir_list(d->env, path, classify, &c) : RK_NOT_FOUND;
 
-	if (err != RK_OK || !ends(f->name, "-stray"))
+	if (err != RK_OK || !st_text_ends(f->name, "-stray"))
 		return err == RK_OK ? c.set_aside : err != RK_NOT_FOUND;
 	f->remove_ms = st_sweep_is_deleted(d, path) ? rk_min(f->remove_ms, rk_after(now_ms, d->sweep->delay_ms)) : INT64_MAX;
 	if (now_ms < f->remove_ms || rk_path_writable(d->env, path) != RK_OK)

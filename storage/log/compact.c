@@ -7,15 +7,13 @@
  * files and the first old file's new name stands a sync of the folder that has the .swap names: so whatever a crash
  * leaves, either the old segments or the new one is whole under a name that recovery knows. */
 #include "storage/log/compact_in.h"
+#include "storage/text.h"
 #include "base/mem.h"
 #include "storage/file.tbl"
 #include "storage/log/retired.h"
 
-enum { TXN_MAX = 256 << 20, BATCH_ROOM = 512 << 20, LANE = 7, FILES = 4, TXN_EACH = 34 };
+enum { TXN_MAX = 256 << 20, BATCH_ROOM = 512 << 20, LANE = 7, TXN_EACH = 34 };
 enum { GROUP_MAX = 1 << 30 }; /* half of the largest segment, to leave room for growth */
-static const char *const suffix[FILES] = { ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX,
-	ST_FILE_TXN_INDEX };
-
 static void sync_files(struct st_compact *);
 
 /* --- what is dirty */
@@ -224,8 +222,8 @@ forget_new(struct st_compact *c)
 {
 	rk_assert(c->group <= c->sources);
 	let_go(&c->to);
-	for (uint32_t i = 0; c->log != NULL && c->group < c->sources && i < FILES; i++)
-		(void)!remove_new(c, suffix[i], ST_FILE_CLEANED);
+	for (uint32_t i = 0; c->log != NULL && c->group < c->sources && i < ST_SEGMENT_FILES; i++)
+		(void)!remove_new(c, st_segment_files[i], ST_FILE_CLEANED);
 }
 
 /* The exchange will not come. A start would put the .swap files in the place of whatever the log has there by then. */
@@ -240,8 +238,8 @@ unswap(struct st_compact *c)
 		return RK_OK;
 	rk_assert(c->phase == ST_SYNCING);
 	c->swapped = false;
-	for (uint32_t i = 0; err == RK_OK && i < FILES; i++) /* the log first: it is what counts */
-		err = remove_new(c, suffix[i], ST_FILE_SWAP);
+	for (uint32_t i = 0; err == RK_OK && i < ST_SEGMENT_FILES; i++) /* the log first: it is what counts */
+		err = remove_new(c, st_segment_files[i], ST_FILE_SWAP);
 	return err == RK_OK ? rk_dir_sync(c->env, st_log_path(c->log, path)) : err;
 }
 
@@ -577,8 +575,8 @@ rename_all(struct st_compact *c, const char *from_tail, const char *to_tail)
 {
 	enum rk_err err = RK_OK;
 
-	for (uint32_t i = FILES; err == RK_OK && i-- > 0;) /* the log last, as recovery expects it */
-		err = rename_one(c, suffix[i], from_tail, to_tail);
+	for (uint32_t i = ST_SEGMENT_FILES; err == RK_OK && i-- > 0;) /* the log last, as recovery expects it */
+		err = rename_one(c, st_segment_files[i], from_tail, to_tail);
 	return err;
 }
 

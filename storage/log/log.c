@@ -52,7 +52,7 @@ st_log_set_topic_id(struct st_log *l, struct rk_uuid id)
 	rk_assert(l->magic == ST_LOG_MAGIC);
 	/* A kill may leave the ID in the page cache only, and a start does not sync a log that the journal can serve. */
 	enum rk_err err = l->copies != NULL ? st_log_sync_wait(l) : RK_OK;
-	if (err == RK_OK)
+	if (err == RK_OK && (err = st_manifest_settle(l->dir)) == RK_OK)
 		err = write_id(l, id, true);
 	return err == RK_OK && st_log_file(l, "", path) ? rk_dir_sync(st_log_env(l), path) : err;
 }

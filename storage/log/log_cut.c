@@ -25,13 +25,16 @@ reload_producers(struct st_log *l)
 static enum rk_err
 prepare(struct st_log *l, int64_t offset)
 {
+	enum rk_err err = l->copies != NULL ? st_log_sync_wait(l) : RK_OK; /* which retracts the journal's tag */
+
+	if (err != RK_OK)
+		return err;
 	if (l->entry->recovery > offset)
 		st_log_unsettle(l);
 	st_dir_lower(l->dir, l->entry, offset);
 	st_account_cut(l, offset);
 	st_log_cut_begins(l);
-	enum rk_err err = st_manifest_settle(l->dir);
-	if (err != RK_OK)
+	if ((err = st_manifest_settle(l->dir)) != RK_OK)
 		st_log_cut_ends(l);
 	return err;
 }

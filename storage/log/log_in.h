@@ -55,9 +55,10 @@ struct st_entry {
 	int64_t gaps_end;                /* no gap between segments was made above it; -1: not known (log_gaps.c) */
 	bool truncating;                 /* records were cut off, and that may not be durable */
 	bool preallocated;               /* the last segment may end in zeros, whatever the config is by then */
-	bool elsewhere;                  /* inventory.h */
+	bool elsewhere, tiered;          /* inventory.h */
 	bool has_epochs;                 /* false until the log's first load, which takes them from Kafka's file */
 	bool epochs_changed;             /* the next edit has them */
+	struct st_tag tag;               /* storage/commit/journal.h */
 	struct st_listing listed;
 	struct st_epochs epochs;         /* complete below the recovery point */
 
@@ -88,6 +89,7 @@ struct st_dir {
 	char *path;
 	bool failed;
 	bool was_clean;                  /* at open: its recovery points were the ends of the logs */
+	bool imported;                   /* at open: the manifest did not describe it */
 	bool pledge_broken;              /* pledge.h */
 	bool torn;                       /* pledge.h: a power failure may have torn the logs that are not recovered yet */
 	bool rebooted;                   /* pledge.h: the page cache has nothing of the last process */
@@ -479,7 +481,7 @@ void st_log_note_epoch(struct st_log *, const uint8_t *batch); /* before the log
 /* One log between the steps of its recovery (opening.c). */
 struct st_recovery {
 	struct st_log *log;
-	struct st_tags tags; /* that are to be removed once it is synced */
+	struct st_tags tags;
 	bool needs_sync;
 	enum rk_err err;     /* later steps skip the log unless this is RK_OK */
 };

@@ -1,5 +1,6 @@
 /* log_segments.c - adds, rolls and drops segments. */
 #include "storage/log/log_in.h"
+#include "storage/text.h"
 #include "base/mem.h"
 
 /* Until that is written, the size of the file shows it, unless segment.bytes changes too. */
@@ -133,7 +134,6 @@ st_log_roll(struct st_log *l, int64_t base)
 enum rk_err
 st_log_drop_segment(struct st_log *l, uint32_t at)
 {
-	static const char *const suffix[] = {ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX, ST_FILE_TXN_INDEX};
 	struct st_segment *s = &l->hot->seg[at];
 	char from[PATH_MAX], to[PATH_MAX], gone[32];
 
@@ -143,9 +143,9 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 	bool explained = at == 0 && l->rules->tiered && s->base >= l->entry->cleaned;
 	if (st_account_drop(l, s->base) && !explained && st_manifest_settle(l->dir) == RK_KAFKA_STORAGE_ERROR)
 		return RK_KAFKA_STORAGE_ERROR; /* a full disk does not prevent it: a crash then raises a false alarm */
-	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
-		snprintf(gone, sizeof gone, "%s" ST_FILE_DELETED, suffix[i]);
-		if (!st_segment_path(l, s->base, suffix[i], from)
+	for (uint32_t i = 0; i < ST_SEGMENT_FILES; i++) {
+		snprintf(gone, sizeof gone, "%s" ST_FILE_DELETED, st_segment_files[i]);
+		if (!st_segment_path(l, s->base, st_segment_files[i], from)
 		    || !st_segment_path(l, s->base, gone, to))
 			return RK_KAFKA_STORAGE_ERROR;
 		enum rk_err err = st_durable_rename(l, i == 0 ? s->log : NULL, from, to);

@@ -6,7 +6,8 @@ bool
 st_account_is_empty(const struct st_entry *e)
 {
 	return rk_uuid_zero(e->topic_id) && e->recovery < 0 && e->high < 0 && e->start < 0 && e->cleaned < 0 && e->gaps_end < 0
-	    && !e->truncating && !e->preallocated && !e->elsewhere && e->listed.count == 0 && !e->has_epochs;
+	    && !e->truncating && !e->preallocated && !e->elsewhere && !e->tiered && e->tag.number == 0 && e->listed.count == 0
+	    && !e->has_epochs;
 }
 
 void
@@ -18,7 +19,8 @@ st_account_clear(struct st_dir *d, struct st_entry *e)
 		st_account_set(d, e, kind, -1);
 	e->topic_id = (struct rk_uuid){{0}};
 	e->gaps_end = -1;
-	e->truncating = e->preallocated = e->elsewhere = false;
+	e->truncating = e->preallocated = e->elsewhere = e->tiered = false;
+	e->tag.number = 0;
 	rk_mem_put(e->listed.at);
 	e->listed = (struct st_listing){0};
 	st_epochs_free(&e->epochs);

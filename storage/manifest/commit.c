@@ -74,7 +74,8 @@ open_copy(struct st_dir_manifest *m, uint32_t i, uint64_t *size)
 	if (err == RK_OK && ((err = rk_file_size(f, size)) != RK_OK || *size == 0))
 		rk_file_drop(f);
 	bool missing = err == RK_NOT_FOUND || (err == RK_OK && *size == 0);
-	if (missing && st_dir_file(m->dir, i == 0 ? ST_FILE_MANIFEST "0" ST_FILE_NEW : ST_FILE_MANIFEST "1" ST_FILE_NEW, path))
+	const char *draft = i == 0 ? ST_FILE_MANIFEST "0" ST_FILE_DRAFT : ST_FILE_MANIFEST "1" ST_FILE_DRAFT;
+	if (missing && st_dir_file(m->dir, draft, path))
 		err = rk_file_open(m->dir->env, path, RK_OPEN_CREATE, &f);
 	if (err != RK_OK)
 		return err;

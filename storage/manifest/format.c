@@ -41,6 +41,8 @@ record_of(const struct st_entry *e, bool whole, struct rk_arena *a)
 	    .topic_id = e->topic_id, .recovery_point = e->recovery, .high_watermark = e->high, .log_start = e->start,
 	    .cleaned = e->cleaned, .gaps_end = e->gaps_end, .truncating = e->truncating, .preallocated = e->preallocated,
 	    .elsewhere = e->elsewhere, .accepted = (int8_t)x->accepted, .first_base = x->count > 0 ? x->at[0].base : INT64_MAX,
+	    .tiered = e->tiered, .tagged_segment = e->tag.number != 0 ? e->tag.segment : 0,
+	    .journal_tag = (int64_t)e->tag.number,
 	    .changed_base = changed_base, .kept_last = x->count - end, .has_epochs = e->has_epochs,
 	    .epochs = {epochs, a->over ? -1 : count},
 	    .segments = {from < end ? x->at + from : NULL, (int32_t)(end - from)}};
@@ -182,6 +184,8 @@ apply(struct st_dir *d, const struct kp_dir_manifest_logs *r)
 	e->truncating = r->truncating;
 	e->preallocated = r->preallocated;
 	e->elsewhere = r->elsewhere;
+	e->tiered = r->tiered;
+	e->tag = (struct st_tag){r->tagged_segment, (uint64_t)r->journal_tag, 0};
 	e->listed.accepted = (enum st_accept)r->accepted;
 	e->has_epochs = r->has_epochs;
 	return apply_epochs(&e->epochs, r) && apply_segments(&e->listed, r);

@@ -8,6 +8,9 @@
  *	rookery-segments                     the list of segments; see take_list
  *	.rookery-log.segments...<seal>       identifies the current list, by 31 bits of its CRC
  *	<offset>.contiguous, *.preallocated, *.truncating   the fields gaps_end, preallocated and truncating of a log
+ *	<segment>.<16 hex>.journaled         its tag. A folder has two only while neither has copies that are needed
+ *	.rookery-tiered.<topic id>           st_inventory_set_tiered
+ *	*.new                                the draft of a checkpoint or of the resume points
  *
  * Nothing is changed before the manifest is durable, so an import that is interrupted begins again. */
 #include "storage/log/log_in.h"
@@ -19,6 +22,7 @@
 #define INVENTORY ".rookery-log."
 #define SEAL INVENTORY "segmentsAAAAAAAAAAAAAA."
 #define PLEDGE ".rookery-pledge"
+#define TIERED ".rookery-tiered."
 #define LIST "rookery-segments"
 
 struct import {
@@ -107,6 +111,8 @@ take_name(void *arg, const char *name, bool is_dir)
 	struct rk_uuid topic_id;
 	int64_t number;
 
+	if (rk_after_prefix(name, TIERED) != NULL && rk_uuid_parse(rk_str_of(name + strlen(TIERED)), &topic_id))
+		st_inventory_set_tiered(x->dir, topic_id, true);
 	if (is_dir || rk_after_prefix(name, INVENTORY) == NULL)
 		return;
 	if (rk_after_prefix(name, SEAL) != NULL) {
@@ -238,16 +244,16 @@ st_import_dir(struct st_dir *d, struct rk_str marker, bool of_kafka, struct st_d
 
 /* --- the markers in a folder */
 
-enum marker { CONTIGUOUS, PREALLOCATED, TRUNCATING, NO_MARKER };
+enum marker { CONTIGUOUS, PREALLOCATED, TRUNCATING, TAG, NO_MARKER };
 
 static enum marker
 marker_of(const char *name, int64_t *offset)
 {
-	static const char *const suffix[] = {".contiguous", ".preallocated", ".truncating"};
+	static const char *const suffix[] = {".contiguous", ".preallocated", ".truncating", ".journaled"};
 	const char *rest = st_text_offset_name(name, offset);
 	enum marker kind = CONTIGUOUS;
 
-	while (kind < NO_MARKER && (rest == NULL || strcmp(rest, suffix[kind]) != 0))
+	while (kind < NO_MARKER && (rest == NULL || !st_text_ends(name, suffix[kind])))
 		kind++;
 	return kind;
 }
@@ -255,6 +261,7 @@ marker_of(const char *name, int64_t *offset)
 struct folder {
 	struct st_dir *dir;
 	struct st_entry *entry;
+	bool takes_tag; /* otherwise the manifest has taken it before, and may have retracted it since */
 };
 
 static void
@@ -266,6 +273,8 @@ take_marker(void *arg, const char *name, bool is_dir)
 
 	if (kind == CONTIGUOUS)
 		f->entry->gaps_end = rk_max(f->entry->gaps_end, offset);
+	if (kind == TAG && f->takes_tag && (f->entry->tag.number == 0 || offset > f->entry->tag.segment))
+		f->entry->tag = (struct st_tag){offset, strtoull(strchr(name, '.') + 1, NULL, 16), 0};
 	f->entry->preallocated |= kind == PREALLOCATED;
 	f->entry->truncating |= kind == TRUNCATING;
 	f->dir->manifest->state.importing |= kind != NO_MARKER;
@@ -276,7 +285,7 @@ take_marker(void *arg, const char *name, bool is_dir)
 void
 st_import_folder(struct st_dir *d, struct st_entry *e, bool of_kafka)
 {
-	(void)!st_entry_list(d, e, take_marker, &(struct folder){d, e});
+	(void)!st_entry_list(d, e, take_marker, &(struct folder){d, e, d->imported || st_account_is_empty(e)});
 	if (e->recovery >= 0 ? d->was_clean && e->gaps_end < 0 : of_kafka && e->high < 0)
 		e->gaps_end = rk_max(e->gaps_end, st_entry_bases(d, e).last);
 }
@@ -295,7 +304,9 @@ collect(void *arg, const char *name, bool is_dir)
 	int64_t offset;
 
 	if (is_dir || !(rk_after_prefix(name, INVENTORY) != NULL || rk_after_prefix(name, PLEDGE) != NULL
-		|| rk_after_prefix(name, LIST) != NULL || marker_of(name, &offset) != NO_MARKER))
+		|| rk_after_prefix(name, LIST) != NULL || rk_after_prefix(name, TIERED) != NULL
+		|| st_text_ends(name, ST_FILE_CHECKPOINT ".new") || strcmp(name, ST_FILE_RESUME_POINTS ".new") == 0
+		|| marker_of(name, &offset) != NO_MARKER))
 		return;
 	*(char **)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof *all->at) = rk_mem_str(name, strlen(name));
 	all->count++;

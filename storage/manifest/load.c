@@ -96,6 +96,7 @@ import(struct st_dir *d, enum st_load how, struct rk_str marker, bool damaged, s
 {
 	struct st_dir_manifest *m = d->manifest;
 
+	d->imported = true;
 	m->state = (struct kp_dir_manifest_state){.importing = true, .incarnations.at = m->incarnations};
 	enum rk_err err = st_import_dir(d, marker, how == ST_LOAD_FROM_KAFKA, o);
 	if (damaged && how != ST_LOAD_FROM_KAFKA) {
@@ -139,5 +140,7 @@ st_manifest_load(struct st_dir *d, enum st_load how, struct st_dir_opened *o)
 	rk_arena_init(&a, INT32_MAX);
 	enum rk_err err = load(d, how, &a, o);
 	rk_arena_free(&a);
+	if (err == RK_OK && !o->clean && how != ST_LOAD_READ_ONLY)
+		st_redo_take_names(d);
 	return err;
 }

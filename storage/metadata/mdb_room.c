@@ -81,7 +81,7 @@ st_mdb_convert(const char *folder, const char *name)
 	char path[PATH_MAX], copy[PATH_MAX];
 
 	if (snprintf(path, sizeof path, "%s/%s", folder, name) >= PATH_MAX
-	    || snprintf(copy, sizeof copy, "%s/%s" ST_FILE_NEW, folder, name) >= PATH_MAX)
+	    || snprintf(copy, sizeof copy, "%s/%s" ST_FILE_DRAFT, folder, name) >= PATH_MAX)
 		return;
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)

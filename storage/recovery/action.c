@@ -40,14 +40,14 @@ keep(struct st_check *c, uint32_t at, uint32_t pos, uint32_t intact_pos)
 	return err;
 }
 
-/* If nothing is left, earlier tags count too: a log that has lost all segments begins anew at its start offset. */
+/* If nothing is left, an earlier tag counts too: a log that has lost all segments begins anew at its start offset. */
 static enum rk_err
 save_journaled(struct st_check *c, const struct st_segment *s, uint32_t pos)
 {
 	if (c->saved)
 		return RK_OK;
 	c->saved = true;
-	return st_redo_save(c->log, &c->tags, s == c->log->hot->seg && pos == 0 ? -1 : s->base, pos);
+	return st_redo_save(c->log, s == c->log->hot->seg && pos == 0 ? -1 : s->base, pos);
 }
 
 static void
@@ -105,7 +105,7 @@ st_recovery_truncate(struct st_check *c, uint32_t at, uint32_t pos, enum rk_err 
 	struct st_segment *s = &l->hot->seg[at];
 	uint32_t intact_pos;
 	/* Later segments may have marks in the journal. Once the truncation has begun, another start would ignore them. */
-	enum rk_err err = c->tags.count > 0 ? st_redo_load(l) : RK_OK;
+	enum rk_err err = l->entry->tag.number != 0 ? st_redo_load(l) : RK_OK;
 	struct st_evidence e = st_evidence_of_end(c);
 
 	e.has_invalid = true;
@@ -175,10 +175,9 @@ choose_sync(struct st_check *c)
 
 	if (v != ST_SERVE_FROM_JOURNAL)
 		return v;
-	if (!st_journal_adopt(c->log, c->tags.at[0], &c->log->dir->redo->ring))
+	if (!st_journal_adopt(c->log, &c->log->dir->redo->ring))
 		return ST_SYNC_NOW;
 	RK_RARE("recovery: a log is served without a sync");
-	c->tags.count = 0;
 	return v;
 }
 
@@ -193,7 +192,7 @@ st_recovery_make_durable(struct st_check *c)
 	rk_assert(l->start <= l->end);
 	if (l->end != c->recovery_point || (uint64_t)c->done >= st_cycle_bytes / ST_CYCLE_LOGS)
 		st_checkpoint_count(l, (uint64_t)c->done); /* or each start of a crash loop would read more */
-	if (c->tags.count > 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
+	if (l->entry->tag.number != 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
 		rk_tail_trim(st_log_active(l)->log);
 	/* Once from below what was checked, for the aborted transactions; and, when that was from a
 	 * snapshot without its companion, from the newest good one. Then their state as of now goes

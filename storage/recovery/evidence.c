@@ -155,7 +155,7 @@ st_evidence_of_end(const struct st_check *c)
 	const struct st_log *l = c->log;
 
 	return (struct st_evidence){.end = l->end, .recovery_point = c->recovery_point, .high_watermark = l->entry->high,
-	    .journal_mark = st_redo_durable(l, &c->tags), .segment_missing = c->orphan >= 0, .truncating = c->interrupted,
+	    .journal_mark = st_redo_durable(l), .segment_missing = c->orphan >= 0, .truncating = c->interrupted,
 	    .power_failed = l->dir->torn};
 }
 
@@ -175,9 +175,10 @@ st_evidence_for_sync(const struct st_check *c)
 {
 	struct st_log *l = c->log;
 	const struct st_dir *d = l->dir;
-	struct st_sync_evidence e = {.end = l->end, .recovery_point = c->recovery_point, .tags = c->tags.count,
+	const struct st_tag *tag = &l->entry->tag;
+	struct st_sync_evidence e = {.end = l->end, .recovery_point = c->recovery_point, .tagged = tag->number != 0,
 	    .truncated = c->cut, .write_caching = l->rules->cached, .verify_can_wait = true,
-	    .ends_with_copy = c->redone && c->tags.count > 0 && c->tags.at->segment == st_log_active(l)->base,
+	    .ends_with_copy = c->redone && tag->segment == st_log_active(l)->base,
 	    .journal_usable = l->entry->origin == NULL && d->losses == 0 && d->redo != NULL && d->redo->continuable};
 
 	/* This costs a read for each segment, so it is skipped where it cannot change the verdict. */

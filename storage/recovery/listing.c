@@ -14,8 +14,6 @@
 
 enum { NEWEST = 16, TXN_EACH = 34 };
 
-static const char *const suffix[] = {ST_FILE_SEGMENT, ST_FILE_OFFSET_INDEX, ST_FILE_TIME_INDEX, ST_FILE_TXN_INDEX};
-
 struct listing {
 	struct st_log *log;
 	int64_t *base; /* of .log files, then sorted */
@@ -25,8 +23,7 @@ struct listing {
 	int64_t cleaned; /* least base of a .cleaned file, INT64_MAX: none */
 	int64_t *index_swap; /* of the other .swap files; a base may repeat */
 	uint32_t index_swaps, index_swap_cap;
-	int64_t companion; /* highest base of an index or a tag; -1: none */
-	struct st_tags *tags;
+	int64_t companion; /* highest base of an index; -1: none */
 	struct st_rebuild rebuild; /* its end is 0: none was interrupted */
 };
 
@@ -35,14 +32,6 @@ push(int64_t **at, uint32_t *count, uint32_t *cap, int64_t v)
 {
 	*(int64_t *)rk_mem_room((void **)at, *count, cap, sizeof v) = v;
 	(*count)++;
-}
-
-static bool
-ends(const char *name, const char *tail)
-{
-	size_t n = strlen(name), t = strlen(tail);
-
-	return n > t && strcmp(name + n - t, tail) == 0;
 }
 
 static void
@@ -55,21 +44,19 @@ listed(void *arg, const char *name, bool is_dir)
 
 	if (is_dir || kind == NULL || st_rebuild_marker(name, &x->rebuild))
 		return;
-	if (ends(name, ST_FILE_DELETED) || ends(name, ST_FILE_CLEANED)) {
-		if (ends(name, ST_FILE_CLEANED))
+	if (st_text_ends(name, ST_FILE_DELETED) || st_text_ends(name, ST_FILE_CLEANED)) {
+		if (st_text_ends(name, ST_FILE_CLEANED))
 			x->cleaned = rk_min(x->cleaned, base);
 		if (st_log_file(x->log, name, path))
 			st_dir_remove_later(x->log->dir, path, false, 0);
 	} else if (strcmp(kind, ST_FILE_SEGMENT ST_FILE_SWAP) == 0) {
 		push(&x->swap, &x->swaps, &x->swap_cap, base);
-	} else if (ends(name, ST_FILE_SWAP)) {
+	} else if (st_text_ends(name, ST_FILE_SWAP)) {
 		push(&x->index_swap, &x->index_swaps, &x->index_swap_cap, base);
 	} else if (strcmp(kind, ST_FILE_SEGMENT) == 0) {
 		push(&x->base, &x->count, &x->cap, base);
-	} else {
-		if (ends(name, "index") || ends(name, ST_FILE_JOURNAL_TAG))
-			x->companion = rk_max(x->companion, base);
-		st_tags_listed(x->tags, base, kind);
+	} else if (st_text_ends(name, "index")) {
+		x->companion = rk_max(x->companion, base);
 	}
 }
 
@@ -79,7 +66,7 @@ forget(struct listing *x)
 	rk_mem_put(x->base);
 	rk_mem_put(x->swap);
 	rk_mem_put(x->index_swap);
-	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .companion = -1, .tags = x->tags};
+	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .companion = -1};
 }
 
 static enum rk_err
@@ -88,7 +75,6 @@ list(struct listing *x)
 	char path[PATH_MAX];
 
 	forget(x);
-	x->tags->count = 0;
 	enum rk_err err = rk_dir_list(st_log_env(x->log), st_log_path(x->log, path), listed, x);
 	if (x->count > 1)
 		qsort(x->base, x->count, sizeof x->base[0], rk_by_i64);
@@ -104,10 +90,10 @@ rename_all(struct st_log *l, int64_t base, const char *from_tail, const char *to
 
 	/* The log is renamed last: while it has its old name, this is done again after a crash. It is removed first, or a
 	 * later start could install it without its aborted transactions. */
-	for (uint32_t n = 0; n < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); n++) {
-		size_t i = remove ? n : rk_countof(suffix) - 1 - n;
-		snprintf(a, sizeof a, "%s%s", suffix[i], from_tail);
-		snprintf(b, sizeof b, "%s%s", suffix[i], to_tail);
+	for (uint32_t n = 0; n < ST_SEGMENT_FILES && (err == RK_OK || err == RK_NOT_FOUND); n++) {
+		size_t i = remove ? n : ST_SEGMENT_FILES - 1 - n;
+		snprintf(a, sizeof a, "%s%s", st_segment_files[i], from_tail);
+		snprintf(b, sizeof b, "%s%s", st_segment_files[i], to_tail);
 		if (!st_segment_path(l, base, a, from) || !st_segment_path(l, base, b, to))
 			return RK_KAFKA_STORAGE_ERROR;
 		err = remove ? rk_path_remove(st_log_env(l), from)
@@ -175,7 +161,7 @@ note_orphan(void *arg, const char *name, bool is_dir)
 	int64_t base;
 
 	if (!is_dir && st_text_offset_name(name, &base) != NULL && base > o->above && base < o->below
-	    && ends(name, "index"))
+	    && st_text_ends(name, "index"))
 		push(&o->base, &o->count, &o->cap, base);
 }
 
@@ -187,8 +173,8 @@ remove_indexes_between(struct st_log *l, int64_t above, int64_t below)
 	enum rk_err err = rk_dir_list(st_log_env(l), st_log_path(l, path), note_orphan, &o);
 
 	for (uint32_t i = 0; i < o.count; i++)
-		for (uint32_t k = 1; k < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); k++)
-			if (st_segment_path(l, o.base[i], suffix[k], path))
+		for (uint32_t k = 1; k < ST_SEGMENT_FILES && (err == RK_OK || err == RK_NOT_FOUND); k++)
+			if (st_segment_path(l, o.base[i], st_segment_files[k], path))
 				err = st_dir_unlink(l->dir, path);
 	rk_mem_put(o.base);
 	return err == RK_NOT_FOUND ? RK_OK : err;
@@ -218,6 +204,8 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 		if (x->base[i] > base && x->base[i] < end)
 			st_account_drop(l, x->base[i]);
 	st_account_drop(l, base);
+	if (err == RK_OK && l->entry->tag.segment < rk_max(end, base + 1)) /* the crash has undone its retraction */
+		st_journal_untag(l);
 	if (err == RK_OK)
 		err = st_manifest_settle(l->dir);
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
@@ -426,6 +414,7 @@ complete_rebuild(struct st_check *c, struct listing *x)
 	l->hot->rebuilt = true;
 	st_log_cut_begins(l);
 	st_account_cut(l, 0);
+	st_journal_untag(l);
 	enum rk_err err = st_manifest_settle(l->dir);
 	if (err == RK_OK)
 		err = st_rebuild_recover(l, x->rebuild.end);
@@ -436,7 +425,7 @@ enum rk_err
 st_recovery_list(struct st_check *c)
 {
 	struct st_log *l = c->log;
-	struct listing x = {.log = l, .tags = &c->tags};
+	struct listing x = {.log = l};
 	enum rk_err err = list(&x);
 
 	if (err == RK_OK && x.rebuild.end > 0)
@@ -448,6 +437,11 @@ st_recovery_list(struct st_check *c)
 		err = set_aside_restored(l, &x);
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
 		err = add_segment(l, x.base[i], x.count - i - 1);
+	if (l->entry->tag.number != 0) {
+		x.companion = rk_max(x.companion, l->entry->tag.segment);
+		*(c->tags.at = rk_new(struct st_tag)) = l->entry->tag;
+		c->tags.count = 1;
+	}
 	c->orphan = x.count == 0 || x.companion > x.base[x.count - 1] ? x.companion : -1;
 	if (x.count == 0 && !l->dir->torn && l->entry->tail == NULL) /* a move may have been creating its future log */
 		c->orphan = rk_max(c->orphan, l->start);

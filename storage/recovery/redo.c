@@ -148,15 +148,17 @@ st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t p
 }
 
 int64_t
-st_redo_durable(const struct st_log *l, const struct st_tags *t)
+st_redo_durable(const struct st_log *l)
 {
 	const struct st_redo *r = journal_dir(l)->redo;
+	struct st_tag tag = l->entry->tag;
 	int64_t durable = 0;
 
-	for (const struct st_tag *tag = t->at; r != NULL && tag != NULL && tag < t->at + t->count; tag++)
-		for (uint32_t i = first_copy(r, tag->number); i < r->copies && r->copy[i].tag == tag->number; i++)
-			if (r->copy[i].len == 0 && tag->segment <= INT64_MAX - r->copy[i].pos)
-				durable = rk_max(durable, tag->segment + r->copy[i].pos);
+	if (r == NULL || tag.number == 0)
+		return 0;
+	for (uint32_t i = first_copy(r, tag.number); i < r->copies && r->copy[i].tag == tag.number; i++)
+		if (r->copy[i].len == 0 && tag.segment <= INT64_MAX - r->copy[i].pos)
+			durable = rk_max(durable, tag.segment + r->copy[i].pos);
 	return durable;
 }
 
@@ -223,7 +225,7 @@ save_tag(struct st_dir *d, struct st_redo *r, const char *folder, const struct s
 	err = write_remainder(d, r, rest, to);
 	rk_file_drop(to);
 	if (err == RK_OK)
-		/* Sync kept: a file system that reorders folder changes must not lose this name and the tag. */
+		/* Sync kept: the name must be durable before the tag is retracted. The tests' recoveries sync the folder again. */
 		err = rk_dir_sync(d->env, folder);
 	if (err == RK_OK)
 		rk_say(RK_WARN, "%s has the journal's records that could not be replayed. `rookery-dump-log --files` shows them, and "
@@ -232,79 +234,92 @@ save_tag(struct st_dir *d, struct st_redo *r, const char *folder, const struct s
 }
 
 enum rk_err
-st_redo_save(struct st_log *l, const struct st_tags *t, int64_t segment, uint32_t pos)
+st_redo_save(struct st_log *l, int64_t segment, uint32_t pos)
 {
-	enum rk_err err = t->count > 0 ? st_redo_load(l) : RK_OK;
+	const struct st_tag *tag = &l->entry->tag;
 	char folder[PATH_MAX];
 
-	for (uint32_t i = 0; err == RK_OK && i < t->count; i++)
-		if (t->at[i].segment >= segment)
-			err = save_tag(l->dir, journal_dir(l)->redo, st_log_path(l, folder), &t->at[i],
-			    t->at[i].segment == segment ? pos : 0);
-	return err;
+	if (tag->number == 0 || tag->segment < segment)
+		return RK_OK;
+	enum rk_err err = st_redo_load(l);
+	return err != RK_OK ? err
+	    : save_tag(l->dir, journal_dir(l)->redo, st_log_path(l, folder), tag, tag->segment == segment ? pos : 0);
 }
 
-static void
-collect_tag(void *tags, const char *name, bool is_dir)
+/* Damage is a loss only for a replica, whose recovery reads the journal again and reports it. */
+static enum rk_err
+load_quietly(struct st_dir *d, const char **wrong)
 {
-	enum { DIGITS = 20 };
+	char path[PATH_MAX];
 
-	if (!is_dir && strspn(name, "0123456789") == DIGITS)
-		st_tags_listed(tags, strtoll(name, NULL, 10), name + DIGITS);
+	return d->redo != NULL ? RK_OK : st_journal_path(d, path) ? st_ring_read(d, path, wrong) : RK_KAFKA_STORAGE_ERROR;
 }
 
 enum rk_err
-st_redo_save_folder(struct st_dir *d, const char *folder)
+st_redo_save_folder(struct st_dir *d, struct st_tag tag, const char *folder)
 {
-	struct st_tags t = { 0 };
 	const char *wrong = NULL;
-	char path[PATH_MAX];
-	enum rk_err err = rk_dir_list(d->env, folder, collect_tag, &t);
 
-	if (err == RK_OK && t.count > 0 && d->redo == NULL)
-		err = st_journal_path(d, path) ? st_ring_read(d, path, &wrong) : RK_KAFKA_STORAGE_ERROR;
-	for (uint32_t i = 0; err == RK_OK && i < t.count; i++)
+	if (tag.number == 0)
+		return RK_OK;
+	enum rk_err err = load_quietly(d, &wrong);
+	if (err == RK_OK)
 		do
-			err = save_tag(d, d->redo, folder, &t.at[i], 0);
+			err = save_tag(d, d->redo, folder, &tag, 0);
 		while (err == RK_NO_SPACE && st_replay_reserve_release(d));
-	if (wrong != NULL) /* that is a loss only for a replica, whose recovery reads the journal again and reports it */
+	if (wrong != NULL)
 		st_redo_forget(d);
-	rk_mem_put(t.at);
 	return err;
 }
 
-/* --- the tags that a start finds */
+/* --- tags that the manifest has lost */
+
+/* The tag may have been retracted later. A truncated tail that returns is truncated again, but a compacted segment has
+ * other positions. */
+static void
+take_name(struct st_dir *d, const uint8_t *name, uint32_t len)
+{
+	struct st_tag tag = { (int64_t)rk_get64(name + 8), rk_get64(name), rk_get64(name + 16) };
+	struct rk_str topic = { (const char *)name + ST_NAME_HEAD, (int32_t)(len - ST_NAME_HEAD) };
+	struct st_entry *e = st_dir_entry(d, topic, (int32_t)(rk_get32(name + 24) & INT32_MAX), false);
+	struct rk_uuid id;
+
+	if (e == NULL || !e->found || tag.edit <= e->tag.edit || tag.segment < rk_max(e->cleaned, 0)
+	    || st_dir_topic_id(d, topic, e->partition, &id) != RK_OK || memcmp(id.id, name + 28, sizeof id.id) != 0)
+		return;
+	e->tag = tag;
+}
 
 void
-st_tags_listed(struct st_tags *t, int64_t segment, const char *rest)
+st_redo_take_names(struct st_dir *d)
 {
-	enum { HEX = 16 };
+	struct st_dir_manifest *m = d->manifest;
+	const char *wrong = NULL;
+	uint64_t latest = m->edits;
 
-	rk_assert(segment >= 0 && t->count <= t->cap);
-	if (rest[0] == '.' && strspn(rest + 1, "0123456789abcdef") == HEX && strcmp(rest + 1 + HEX, ST_FILE_JOURNAL_TAG) == 0)
-		*(struct st_tag *)rk_mem_room((void **)&t->at, t->count++, &t->cap, sizeof *t->at) =
-		    (struct st_tag){segment, strtoull(rest + 1, NULL, 16)};
-}
-
-enum rk_err
-st_tags_unlink(struct st_log *l, const struct st_tags *t)
-{
-	enum rk_err err = RK_OK;
-	char path[PATH_MAX];
-
-	rk_assert(l->copies == NULL && (t->count == 0 || l->synced == l->end));
-	for (uint32_t i = 0; err == RK_OK && i < t->count; i++)
-		err = st_tag_path(l, t->at[i].segment, t->at[i].number, path) ? rk_path_remove(st_log_env(l), path)
-									      : RK_KAFKA_STORAGE_ERROR;
-	return err;
+	if (load_quietly(d, &wrong) != RK_OK)
+		return;
+	struct st_redo *r = d->redo;
+	for (const struct st_redo_copy *c = r->copy; r->copies > 0 && c < r->copy + r->copies && c->tag == 0; c++) {
+		if (c->len <= ST_NAME_HEAD || c->len > ST_NAME_HEAD + ST_NAME_MAX
+		    || rk_file_read(r->file, c->at, r->bytes, c->len) != RK_OK || rk_get64(r->bytes + 16) <= m->edits)
+			continue;
+		latest = (uint64_t)rk_max(latest, rk_get64(r->bytes + 16));
+		take_name(d, r->bytes, c->len);
+	}
+	if (latest > m->edits && !d->imported)
+		rk_say(RK_WARN, "%s/rookery-manifest is older than the journal, so missing segments can go unnoticed this time, and "
+		    "this broker counts as having lost records. Check the disk.", d->path);
+	if (latest > m->edits)
+		m->state.incarnations.len = 0;
+	m->edits = m->durable = latest;
+	if (wrong != NULL)
+		st_redo_forget(d);
 }
 
 enum rk_err
 st_tags_remove(struct st_log *l, const struct st_tags *t)
 {
-	enum rk_err err = st_tags_unlink(l, t);
-	char path[PATH_MAX];
-
-	/* Sync kept: a tag that Kafka has left in place must not return after its segment has changed. */
-	return err == RK_OK && t->count > 0 ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
+	rk_assert(t->count == 0 && l->entry->tag.number == 0); /* since the log was opened or closed */
+	return RK_OK;
 }

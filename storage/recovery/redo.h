@@ -31,23 +31,22 @@ rk_must_use enum rk_err st_ring_read(struct st_dir *, const char *path, const ch
 void st_redo_forget(struct st_dir *); /* frees it; the journal is read again when it is needed */
 
 /* --- redo.c */
-struct st_tags { /* of one folder */
+struct st_tags { /* the entry's tag, if it has one */
 	struct st_tag *at;
-	uint32_t count, cap;
+	uint32_t count;
 };
-void st_tags_listed(struct st_tags *, int64_t segment, const char *rest); /* of a file's name, which may be a tag's */
-rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *); /* the log is synced. Durable; waits */
-rk_must_use enum rk_err st_tags_unlink(struct st_log *, const struct st_tags *); /* the caller syncs the folder */
+rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *);
+/* At startup: takes the tags that the journal names and the manifest is too old to have. Waits. */
+void st_redo_take_names(struct st_dir *);
 /* Reads the log's journal, unless that is done. One that is missing or damaged is logged, and breaks the pledge. */
 rk_must_use enum rk_err st_redo_load(struct st_log *);
 /* Writes the tag's copies into the segment, as far as they continue its batches from pos on. *to_end: all of them did,
  * and the last one ends the file. Waits. */
 rk_must_use enum rk_err st_redo_segment(struct st_log *, struct st_segment *, uint64_t tag, uint32_t pos, bool *to_end);
-/* Once the journal is read: the highest offset that the marks of these tags declare durable; 0: there is no mark. */
-int64_t st_redo_durable(const struct st_log *, const struct st_tags *);
-/* The log has lost its records from this position on. Saves the journal's copies of them durably, for each tag in
- * a file of its own (aside.h). Waits. */
-rk_must_use enum rk_err st_redo_save(struct st_log *, const struct st_tags *, int64_t segment, uint32_t pos);
+/* Once the journal is read: the highest offset that the log's marks declare durable; 0: there is no mark. */
+int64_t st_redo_durable(const struct st_log *);
+/* The log has lost its records from this position on. Saves the journal's copies of them durably (aside.h). Waits. */
+rk_must_use enum rk_err st_redo_save(struct st_log *, int64_t segment, uint32_t pos);
 /* The same with all copies, for a folder that will not be recovered. */
-rk_must_use enum rk_err st_redo_save_folder(struct st_dir *, const char *path);
+rk_must_use enum rk_err st_redo_save_folder(struct st_dir *, struct st_tag, const char *path);
 #endif

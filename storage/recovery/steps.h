@@ -32,7 +32,7 @@ st_recovery_err_text(enum rk_err err)
 }
 
 /* --- listing.c */
-/* Resolves an interrupted compaction, and lists the log's segments and tags. An empty folder gets a segment. */
+/* Resolves an interrupted compaction, and lists the log's segments. An empty folder gets a segment. */
 rk_must_use enum rk_err st_recovery_list(struct st_check *);
 rk_must_use enum rk_err st_recovery_remove_orphans(struct st_log *);
 

@@ -51,7 +51,8 @@ remnant(const struct st_invalid_bytes *b)
 struct st_verdict
 st_verdict(const struct st_evidence *e)
 {
-	/* A truncation lowers both checkpoints before it begins, but removes tags and indexes only as it goes. */
+	/* A truncation lowers both checkpoints before it begins, but removes indexes only as it goes, and earlier
+	 * releases did the same with tags. */
 	int64_t durable = rk_max(e->recovery_point, e->truncating ? 0 : e->journal_mark);
 	bool segment_missing = e->segment_missing && !e->truncating;
 	struct st_verdict v = {.offset = rk_max(e->end, durable)};
@@ -87,10 +88,10 @@ st_verdict_sync(const struct st_sync_evidence *e)
 	if (e->truncated)
 		return ST_SYNC_NOW;
 	/* All records before a copy were durable when it was written, so a log that ends with one is durable as it is. */
-	if (e->tags == 1 && e->ends_with_copy && e->journal_usable && e->end > e->recovery_point && e->verify_can_wait)
+	if (e->tagged && e->ends_with_copy && e->journal_usable && e->end > e->recovery_point && e->verify_can_wait)
 		return ST_SERVE_FROM_JOURNAL;
 	/* With write.caching, an acknowledgement promised only the page cache. */
-	if (e->tags == 0 && e->write_caching && (e->end == e->recovery_point || e->verify_can_wait))
+	if (!e->tagged && e->write_caching && (e->end == e->recovery_point || e->verify_can_wait))
 		return ST_SYNC_IN_BACKGROUND;
 	return ST_SYNC_NOW;
 }

@@ -84,9 +84,9 @@ bool st_verdict_follows(const struct st_gap_evidence *);
 
 struct st_sync_evidence {
 	int64_t end, recovery_point;
-	uint32_t tags;
+	bool tagged;
 	bool truncated;       /* by this recovery, or by the last process without a sync */
-	bool ends_with_copy;  /* the first tag is the active segment's, and the journal's copies reach the log's end */
+	bool ends_with_copy;  /* the tag is the active segment's, and the journal's copies reach the log's end */
 	bool journal_usable;  /* it is this directory's and can be continued, and the directory has had no loss */
 	bool write_caching;
 	bool verify_can_wait; /* st_verify_can_wait */

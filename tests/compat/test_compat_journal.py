@@ -1,4 +1,4 @@
-"""After a power failure, this build and the last release without a ring replay each other's journal."""
+"""After a power failure, this build replays the journal of the last release without a ring, and of the previous release."""
 import os
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from compat import PORT
 from disk_image import Disk
 from node import Node, metric
 from raw import Conn, batch
-from upgrading import NOW, Release
+from upgrading import NOW, PREVIOUS, Release
 
 BEFORE_THE_RING = Release("f0e676478c195142df7d4387dc6611cc66b5b404", 6)
 HTTP, PARTITIONS, BLOCK, JOURNAL = 9644, 4, 4096, 1 << 20
@@ -16,9 +16,9 @@ APPENDS = 3 * JOURNAL // BLOCK + 50  # each takes a block
 
 
 @pytest.mark.time_limit(1500)
-@pytest.mark.parametrize("order", ["old new old", "new new old new"], ids=["upgrade", "downgrade"])
-def test_power_failure(order, namespace, scratch, check, monkeypatch):
-    programs = {"old": BEFORE_THE_RING.program(), "new": NOW}
+@pytest.mark.parametrize("release", [BEFORE_THE_RING, PREVIOUS], ids=["before_the_ring", "previous"])
+def test_power_failure(release, namespace, scratch, check, monkeypatch):
+    programs = {"old": release.program(), "new": NOW}
     monkeypatch.setenv("ROOKERY_JOURNAL_SWITCH", "0")  # or that release might bypass its journal on a busy machine
     try:
         disk = Disk(scratch, "disk", 200)
@@ -28,7 +28,7 @@ def test_power_failure(order, namespace, scratch, check, monkeypatch):
     node = Node(programs["old"], scratch, PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\nrookery.journal.bytes={JOURNAL}\n"
                 f"rookery.journal.max.bytes={JOURNAL}\n", str(data))
     assert node.format()[0] == 0
-    builds = order.split()
+    builds = ["old", "new", "new"]
     node.rookery = programs[builds[0]]
     assert node.start(), node.words()
     with Conn(PORT) as c:

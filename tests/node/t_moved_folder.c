@@ -41,26 +41,27 @@ produce(uint64_t seed)
 }
 
 static const struct rk_world *real;
-static int tags, target;
+static int opens, target;
 
 static enum rk_err
-checked_remove(struct rk_env *e, const char *path)
+checked_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **f)
 {
-	if (strstr(path, ".journaled") != NULL && tags++ == 0) { /* a second crash would otherwise read the wrong journal */
+	if (strstr(path, "/t-0/0") != NULL && how == RK_OPEN_WRITE && opens++ == 0) {
+		/* A second crash would otherwise read the wrong journal. */
 		const struct st_entry *there = st_dir_entry(one_node()->dir[target], rk_lit("t"), 0, false);
 		ck_assert_msg(rk_uuid_zero(there->topic_id), "the inventory changed before the recovery");
 	}
-	return real->path_remove(e, path);
+	return real->file_open(e, path, how, f);
 }
 
 static void
-watch_removals(void)
+watch_opens(void)
 {
 	static struct rk_world world;
 
 	real = one_node()->env->world;
 	world = *real;
-	world.path_remove = checked_remove;
+	world.file_open = checked_open;
 	one_node()->env->world = &world;
 }
 
@@ -82,10 +83,10 @@ START_TEST(it_gets_its_records_from_the_journal_that_it_left)
 	if (_i % 2 == 0) /* the other directory was stopped cleanly */
 		ck_assert_int_eq(st_dir_mark_clean(one_node()->dir[1 - partition()->dir], 1), RK_OK);
 	target = 1 - partition()->dir;
-	watch_removals();
+	watch_opens();
 	ck_assert(one_again(true)); /* the node did nothing between the move and the power cut */
 	ck_assert_int_eq(core_end(partition()), BATCHES);
-	ck_assert_int_gt(tags, 0);
+	ck_assert_int_gt(opens, 0);
 	one_stop();
 }
 END_TEST

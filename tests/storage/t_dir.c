@@ -282,7 +282,7 @@ START_TEST(ten_thousand_cold_logs_are_small_and_quick)
 	size_t each = (mallinfo2().uordblks - before) / MANY;
 	snprintf(name, sizeof name, "%d ms, %d bytes each", (int)took, (int)each);
 	ck_assert_uint_le(x.w.opens, opens + 12); /* the files of the directory itself */
-	ck_assert_msg(each < 640, "%s", name);
+	ck_assert_msg(each < 700, "%s", name);
 	assert_faster(took, 1000);
 	if (getenv("TALK") != NULL)
 		fprintf(stderr, "%s\n", name);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include "base/limits/limit.h"
 #include "storage/commit/mode.h"
+#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 #include "tests/storage/journal_help.h"
 
@@ -9,12 +10,15 @@ enum { BYTES = 4 << 20, JOINED = 3, COPIED = 10, ALL = JOINED + COPIED };
 enum { LARGE = ST_SKIP_FACTOR * RK_DEFAULT_JOURNAL_SKIP_BYTES };
 
 static uint64_t fifth_copies_pos; /* in the journal */
+static struct rk_str first_manifest;
 
 /* The first JOINED records of each log are only in its segment, and the other COPIED only in the journal. */
 static void
 begin(void)
 {
 	shelf_begin(1, BYTES);
+	ck_assert_int_eq(st_meta_write(&shelf.w.env, "/d", &shelf.meta), RK_OK);
+	ck_assert_int_eq(rk_env_slurp(&shelf.w.env, "/d/" ST_FILE_MANIFEST "0", &shelf.arena, &first_manifest), RK_OK);
 	for (int i = 0; i < JOINED * SHELF_LOGS; i++, shelf_rest()) {
 		ck_assert_int_eq(shelf_append(i % SHELF_LOGS, 100), RK_OK);
 		st_log_sync_files(shelf.at[i % SHELF_LOGS].log);
@@ -59,6 +63,19 @@ files(const char *suffix)
 	return t.count;
 }
 
+static int
+tags(void)
+{
+	struct st_dir *d;
+	int count = 0;
+
+	ck_assert_int_eq(st_dir_inspect(&shelf.w.env, "/d", ST_LOAD_READ_ONLY, &d), RK_OK);
+	for (const struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)
+		count += e->tag.number != 0;
+	st_dir_close(d);
+	return count;
+}
+
 START_TEST(short_appends_outlive_the_power_without_a_sync_of_their_segment)
 {
 	for (int i = 0; i < SHELF_LOGS; i++) {
@@ -70,7 +87,7 @@ START_TEST(short_appends_outlive_the_power_without_a_sync_of_their_segment)
 	ck_assert_int_eq(shelf_start(), 0);
 	ck_assert_str_eq(shelf.said, "");
 	ck_assert(!st_pledge_broken(shelf.dir));
-	ck_assert_int_eq(files(ST_FILE_JOURNAL_TAG), _i == 0 ? SHELF_LOGS : 0);
+	ck_assert_int_eq(tags(), _i == 0 ? SHELF_LOGS : 0);
 }
 END_TEST
 
@@ -162,9 +179,9 @@ END_TEST
 
 START_TEST(after_a_clean_stop_nothing_needs_it)
 {
-	ck_assert_int_eq(files(ST_FILE_JOURNAL_TAG), SHELF_LOGS);
+	ck_assert_int_eq(tags(), SHELF_LOGS);
 	shelf_stop();
-	ck_assert_int_eq(files(ST_FILE_JOURNAL_TAG), 0);
+	ck_assert_int_eq(tags(), 0);
 	(void)!rk_path_remove(&shelf.w.env, SHELF_JOURNAL); /* the power failure may have undone its removal */
 	ck_assert_int_eq(shelf_start(), 0);
 	ck_assert_str_eq(shelf.said, "");
@@ -207,6 +224,72 @@ START_TEST(what_another_program_wrote_since_stays)
 }
 END_TEST
 
+enum harm { REMOVED, EMPTIED, DAMAGED, ROLLED_BACK, HARMS };
+
+static void
+harm_manifest(enum harm harm)
+{
+	for (int i = 0; i < ST_COPIES; i++) {
+		const char *path = i == 0 ? "/d/" ST_FILE_MANIFEST "0" : "/d/" ST_FILE_MANIFEST "1";
+		if (harm == ROLLED_BACK)
+			ck_assert_int_eq(rk_env_spill(&shelf.w.env, path, first_manifest.at, (uint32_t)first_manifest.len), RK_OK);
+		else
+			ck_assert(harm == REMOVED ? rk_path_remove(&shelf.w.env, path) == RK_OK
+			    : harm == EMPTIED ? sim_disk_shorten(shelf.disk, path, 0) : sim_disk_flip(shelf.disk, path, 200));
+	}
+}
+
+START_TEST(the_journal_names_the_tags_that_the_manifest_has_lost)
+{
+	const struct rk_uuid process = { { 7 } };
+
+	ck_assert_int_eq(st_pledge_give(shelf.dir, process, process, false), RK_OK);
+	shelf_die(true);
+	harm_manifest((enum harm)_i);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert(!st_pledge_holds(shelf.dir, process));
+	/* The same names must not revive a tag that the new manifest has retracted. */
+	ck_assert_int_eq(st_log_truncate(shelf.at[0].log, 5), RK_OK);
+	shelf.at[0].end = shelf.at[0].told = 5;
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
+START_TEST(the_folder_of_another_topic_gets_no_copies)
+{
+	static const char id[] = "version: 0\ntopic_id: AgAAAAAAAAAAAAAAAAAAAA";
+
+	st_log_claim(shelf.at[0].log);
+	st_log_sync_files(shelf.at[0].log);
+	shelf_rest();
+	shelf_rounds(COPIED);
+	shelf_die(true);
+	ck_assert_int_eq(rk_env_spill(&shelf.w.env, "/d/t-0/" ST_FILE_TOPIC_ID, id, sizeof id - 1), RK_OK);
+	if (_i == 1)
+		harm_manifest(REMOVED);
+	ck_assert_int_eq(shelf_start(), COPIED);
+}
+END_TEST
+
+START_TEST(the_import_takes_the_tags_of_an_earlier_release)
+{
+	char path[PATH_MAX];
+
+	for (int i = 0; i < SHELF_LOGS; i++) {
+		snprintf(path, sizeof path, "/d/t-%d/%020d.%016" PRIx64 ".journaled", i, 0, shelf.at[i].log->copies->tag);
+		ck_assert_int_eq(rk_env_spill(&shelf.w.env, path, "", 0), RK_OK);
+	}
+	ck_assert_int_eq(rk_env_spill(&shelf.w.env, "/d/.rookery-pledge", "", 0), RK_OK);
+	shelf_die(true);
+	sim_world_begin(&shelf.w, &shelf); /* this start ends before the recovery */
+	ck_assert_int_eq(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &(struct st_dir_opened){ 0 }), RK_OK);
+	ck_assert(shelf.dir->imported && sim_disk_writable(shelf.disk, path) == RK_NOT_FOUND);
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
 static const struct {
 	const char *says;
 	int64_t lost; /* of each log, when the power went */
@@ -219,7 +302,11 @@ START_TEST(a_journal_that_is_not_whole_is_said)
 
 	shelf_die(power);
 	struct rk_file *f = file_at(SHELF_JOURNAL);
-	shelf.meta.directory_id.id[1] = how == 1;
+	uint8_t head[ST_JOURNAL_HEAD];
+	ck_assert_int_eq(rk_file_read(f, 0, head, sizeof head), RK_OK);
+	head[9] ^= how == 1; /* of the directory's ID */
+	rk_put32(head, rk_crc32c(0, head + 4, sizeof head - 4));
+	ck_assert_int_eq(rk_file_write(f, 0, head, sizeof head), RK_OK);
 	ck_assert(how != 0 || rk_path_remove(&shelf.w.env, SHELF_JOURNAL) == RK_OK);
 	ck_assert(how != 2 || rk_file_truncate(f, fifth_copies_pos) == RK_OK);
 	ck_assert(how < 3 || sim_disk_flip(shelf.disk, SHELF_JOURNAL, 8 * (how == 3 ? fifth_copies_pos + 100 : 30)));
@@ -372,6 +459,9 @@ main(void)
 	tcase_add_test(t, what_was_cut_off_does_not_come_back);
 	tcase_add_test(t, a_topic_made_again_gets_nothing_of_the_old);
 	tcase_add_test(t, what_another_program_wrote_since_stays);
+	tcase_add_loop_test(t, the_journal_names_the_tags_that_the_manifest_has_lost, 0, HARMS);
+	tcase_add_loop_test(t, the_folder_of_another_topic_gets_no_copies, 0, 2);
+	tcase_add_test(t, the_import_takes_the_tags_of_an_earlier_release);
 	tcase_add_loop_test(t, a_journal_that_is_not_whole_is_said, 0, 2 * rk_countof(hurts));
 	tcase_add_test(t, when_it_cannot_be_written_the_segments_are_synced);
 	tcase_add_test(t, pages_that_a_failed_sync_left_in_the_cache_are_written_again);

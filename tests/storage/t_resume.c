@@ -553,7 +553,7 @@ START_TEST(a_full_disk_only_postpones_the_file)
 	struct sim_faults *f = sim_disk_faults(g.disk);
 
 	make_logs(2);
-	f->only = RESUME_PATH ".new";
+	f->only = RESUME_PATH ST_FILE_DRAFT;
 	f->enospc = 1000000;
 	produce(2, 2 * LIMIT);
 	rest();

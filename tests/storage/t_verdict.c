@@ -145,14 +145,14 @@ START_TEST(a_sync_is_put_off_only_where_that_is_safe)
 {
 	uint32_t seen = 0;
 
-	for (uint32_t n = 0; n < 9 << 5; n++) {
-		struct st_sync_evidence e = {.end = END, .recovery_point = END - 1 + (n >> 5) % 3, .tags = (n >> 5) / 3,
+	for (uint32_t n = 0; n < 6 << 5; n++) {
+		struct st_sync_evidence e = {.end = END, .recovery_point = END - 1 + (n >> 5) % 3, .tagged = (n >> 5) / 3,
 		    .truncated = n & 1, .ends_with_copy = n & 2, .journal_usable = n & 4, .write_caching = n & 8,
 		    .verify_can_wait = n & 16};
 		enum st_sync_verdict v = st_verdict_sync(&e);
 		implies(e.truncated || (e.recovery_point != END && !e.verify_can_wait), v == ST_SYNC_NOW);
-		implies(v == ST_SERVE_FROM_JOURNAL, e.tags == 1 && e.ends_with_copy && e.journal_usable && e.recovery_point < END);
-		implies(v == ST_SYNC_IN_BACKGROUND, e.write_caching && e.tags == 0);
+		implies(v == ST_SERVE_FROM_JOURNAL, e.tagged && e.ends_with_copy && e.journal_usable && e.recovery_point < END);
+		implies(v == ST_SYNC_IN_BACKGROUND, e.write_caching && !e.tagged);
 		e.verify_can_wait = false; /* st_evidence_for_sync relies on this */
 		implies(v == ST_SYNC_NOW, st_verdict_sync(&e) == ST_SYNC_NOW);
 		seen |= 1u << v;

@@ -95,7 +95,7 @@ is_lost(const struct core_partition *p, const struct meta_view *view)
 	return lost;
 }
 
-/* The folder is not listed in its directory. Only the inventory of its former one shows whose journal has its records,
+/* The folder is not listed in its directory. Only the manifest of its former one shows whose journal has its records,
  * so that may change only after their recovery. */
 static void
 look_for_origin(struct core_partition *p)

@@ -168,7 +168,7 @@ save_soon(struct rk_timer *t, int64_t now_ms)
 		access_meter_settle(f->meter, f->bill);
 	rk_arena_init(&a, FILE_BYTES_MAX);
 	struct rk_str text = access_bill_write(f->bill, &a);
-	enum rk_err err = text.len > 0 && path_of(f, access_bill_month(f->bill), ST_FILE_NEW, path)
+	enum rk_err err = text.len > 0 && path_of(f, access_bill_month(f->bill), ST_FILE_DRAFT, path)
 	    ? rk_file_open(n->env, path, RK_OPEN_CREATE, &f->file) : RK_NO_MEMORY;
 	if (err == RK_OK)
 		err = rk_file_truncate(f->file, 0);

@@ -3,7 +3,6 @@
 Acknowledged records survive, or the start says what is wrong.
 """
 import contextlib
-import glob
 import os
 import shutil
 import subprocess
@@ -66,8 +65,8 @@ def whole(check):
         check("short appends go through the journal", write(0, COUNT) == COUNT and metric(HTTP, "rookery_host_journal_writes_total") > COUNT / 2)
         check("they outlive the power", after_cut(node, disk, lambda p: shutil.copy(p, "other")) == COUNT and not node.said("ERROR"))
         write(COUNT, 2 * COUNT)
-        tags = os.path.join(node.data, "t-0", "*.journaled")
-        check("a clean stop leaves no tag", glob.glob(tags) and node.stop() == 0 and not glob.glob(tags))
+        journal = os.path.join(node.data, "rookery-journal")
+        check("a clean stop removes the journal", os.path.exists(journal) and node.stop() == 0 and not os.path.exists(journal))
 
 
 def spoil(path):

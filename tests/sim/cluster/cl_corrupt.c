@@ -41,81 +41,31 @@ struct replica {
 	struct target target;
 };
 
-/* --- reading a stopped node's manifest, without faults and without a trace in the run */
-
-struct reader {
-	struct rk_env env;
-	struct sim_disk *disk;
+struct account_call {
+	struct replica *replica;
+	void (*fn)(struct replica *, const struct st_dir *, const struct st_entry *);
+	bool found;
 };
-
-struct peeked {
-	struct rk_file file;
-	struct sim_inode *inode;
-};
-
-static enum rk_err
-peek_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **out)
-{
-	struct sim_inode *inode;
-	enum rk_err err = sim_disk_open(rk_of(e, struct reader, env)->disk, path, how, &inode);
-
-	rk_assert(how == RK_OPEN_READ);
-	if (err != RK_OK)
-		return err;
-	struct peeked *f = rk_new(struct peeked);
-	*f = (struct peeked){{.env = e}, inode};
-	*out = &f->file;
-	return RK_OK;
-}
 
 static void
-peek_drop(struct rk_file *f)
+find_account(void *arg, struct st_dir *d)
 {
-	sim_inode_drop(rk_of(f->env, struct reader, env)->disk, rk_of(f, struct peeked, file)->inode);
-	rk_mem_put(rk_of(f, struct peeked, file));
-}
+	struct account_call *c = arg;
+	const struct cl_part *p = c->replica->part;
+	const struct st_entry *e = st_dir_entry(d, rk_str_of(p->topic->name), p->index, false);
 
-static enum rk_err
-peek_size(struct rk_file *f, uint64_t *size)
-{
-	*size = sim_inode_size(rk_of(f, struct peeked, file)->inode);
-	return RK_OK;
-}
-
-static enum rk_err
-peek_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
-{
-	return sim_inode_peek(rk_of(f, struct peeked, file)->inode, false, pos, to, len) ? RK_OK : RK_NOT_FOUND;
-}
-
-static enum rk_err
-peek_list(struct rk_env *e, const char *path, rk_entry *fn, void *arg)
-{
-	return sim_disk_list(rk_of(e, struct reader, env)->disk, path, fn, arg);
-}
-
-static int64_t
-no_time(struct rk_env *e)
-{
-	(void)e;
-	return 0;
+	if ((c->found = e != NULL))
+		c->fn(c->replica, d, e);
 }
 
 /* Calls fn with the partition's account. False: it has none. */
 static bool
 with_account(struct replica *r, void (*fn)(struct replica *, const struct st_dir *, const struct st_entry *))
 {
-	static const struct rk_world calls = {.now_ms = no_time, .file_open = peek_open, .file_drop = peek_drop,
-	    .file_size = peek_size, .file_read = peek_read, .dir_list = peek_list};
-	struct reader reader = {{.world = &calls}, r->node->disk};
-	struct st_dir *d;
-	const struct st_entry *e = st_dir_inspect(&reader.env, r->dir, ST_LOAD_READ_ONLY, &d) != RK_OK ? NULL
-	    : st_dir_entry(d, rk_str_of(r->part->topic->name), r->part->index, false);
+	struct account_call c = { r, fn, false };
 
-	if (e != NULL)
-		fn(r, d, e);
-	st_dir_close(d);
-	return e != NULL;
+	cl_look_manifest(r->node, r->dir, false, find_account, &c);
+	return c.found;
 }
 
 /* --- damage to the newest batches */
@@ -129,6 +79,7 @@ take_account(struct replica *r, const struct st_dir *d, const struct st_entry *e
 	r->recovery_point = e->recovery;
 	r->high = e->high;
 	r->preallocated = e->preallocated;
+	r->journaled = e->tag.number != 0;
 	r->clean = d->was_clean && e->recovery >= 0;
 	/* The last process had recovered its logs, and the machine has been running since. */
 	r->killed = d->manifest->state.boot == st_pledge_boot(rk_str_of(boot)) && !d->manifest->state.torn;
@@ -161,7 +112,6 @@ visit_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	int64_t segment = strtoll(strrchr(path, '/') + 1, &suffix, 10), offset;
 	uint64_t pos = 0, last_pos = 0;
 
-	r->journaled |= strstr(suffix, ST_FILE_JOURNAL_TAG) != NULL;
 	if (strcmp(suffix, ".log") != 0)
 		return;
 	r->first_segment = rk_min(r->first_segment, segment);

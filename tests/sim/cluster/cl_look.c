@@ -3,8 +3,7 @@
  *
  * Every acknowledgement and every replica fetch leads to a look, so folder listings, batch positions and the journal's
  * contents are cached. The disk's version numbers say when a cached entry is stale. */
-#include "storage/recovery/redo.h"
-#include "storage/file.tbl"
+#include "storage/log/log_in.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { INDEXES = 128, JOURNAL_BLOCKS = 64 };
@@ -37,9 +36,10 @@ struct folder { /* of one partition in one log directory, cached or durable */
 	struct segment *at;
 	uint32_t count, cap;
 	struct segment swap; /* a compacted segment that recovery puts in place; its inode is NULL if there is none */
-	struct st_tags tags;
+	struct st_tag tag;
+	uint64_t manifest_version;
 	const struct sim_inode *journal;
-	struct copies copies; /* those with one of the tags */
+	struct copies copies; /* those with the tag */
 	uint32_t last_copy;
 };
 
@@ -64,7 +64,19 @@ struct index { /* the sound batches at the start of a segment file */
 	uint32_t count, cap;
 };
 
+struct manifest {
+	uint64_t hash, names; /* as in struct journal */
+	const struct sim_inode *inode[ST_COPIES];
+	uint64_t version;     /* of those, when it was read */
+	struct tagged {
+		uint64_t folder; /* the hash of its path */
+		struct st_tag tag;
+	} *at;
+	uint32_t count, cap;
+};
+
 struct cl_disk_cache {
+	struct manifest manifest[2][2]; /* by directory; cached and durable */
 	struct folder *folders[64]; /* by partition number */
 	struct journal journal[2];  /* by directory */
 	struct index index[2][INDEXES];
@@ -77,8 +89,6 @@ file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	size_t n = strlen(path);
 
 	(void)size;
-	if (n > 47 && strcmp(path + n - 10, ST_FILE_JOURNAL_TAG) == 0)
-		st_tags_listed(&f->tags, strtoll(path + n - 47, NULL, 10), path + n - 27);
 	if (n >= 29 && strcmp(path + n - 9, ".log.swap") == 0)
 		f->swap = (struct segment){ inode, strtoll(path + n - 29, NULL, 10), f };
 	if (n < 24 || strcmp(path + n - 4, ".log") != 0)
@@ -94,6 +104,152 @@ by_base(const void *a, const void *b)
 	const struct segment *x = a, *y = b;
 
 	return x->base < y->base ? -1 : x->base > y->base;
+}
+
+/* --- the manifest, read without faults and without a trace in the run */
+
+struct reader {
+	struct rk_env env;
+	struct sim_disk *disk;
+	bool safe;
+};
+
+struct peeked {
+	struct rk_file file;
+	struct sim_inode *inode;
+};
+
+static enum rk_err
+peek_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **out)
+{
+	struct sim_inode *inode;
+	enum rk_err err = sim_disk_open(rk_of(e, struct reader, env)->disk, path, how, &inode);
+
+	rk_assert(how == RK_OPEN_READ);
+	if (err != RK_OK)
+		return err;
+	struct peeked *f = rk_new(struct peeked);
+	*f = (struct peeked){{.env = e}, inode};
+	*out = &f->file;
+	return RK_OK;
+}
+
+static void
+peek_drop(struct rk_file *f)
+{
+	sim_inode_drop(rk_of(f->env, struct reader, env)->disk, rk_of(f, struct peeked, file)->inode);
+	rk_mem_put(rk_of(f, struct peeked, file));
+}
+
+static enum rk_err
+peek_size(struct rk_file *f, uint64_t *size)
+{
+	*size = sim_inode_size(rk_of(f, struct peeked, file)->inode);
+	return RK_OK;
+}
+
+static enum rk_err
+peek_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
+{
+	const struct sim_inode *inode = rk_of(f, struct peeked, file)->inode;
+	bool safe = rk_of(f->env, struct reader, env)->safe;
+
+	if (sim_inode_peek(inode, safe, pos, to, len))
+		return RK_OK;
+	uint32_t durable = 0; /* the file's durable size may be less */
+	for (uint32_t step = 1u << 30; step > 0; step /= 2)
+		if (durable + step < len && sim_inode_peek(inode, safe, pos, to, durable + step))
+			durable += step;
+	memset((char *)to + durable, 0, len - durable);
+	return RK_OK;
+}
+
+static enum rk_err
+peek_list(struct rk_env *e, const char *path, rk_entry *fn, void *arg)
+{
+	return sim_disk_list(rk_of(e, struct reader, env)->disk, path, fn, arg);
+}
+
+static int64_t
+no_time(struct rk_env *e)
+{
+	(void)e;
+	return 0;
+}
+
+void
+cl_look_manifest(struct cl_node *n, const char *dir, bool safe, void (*fn)(void *arg, struct st_dir *), void *arg)
+{
+	static const struct rk_world calls = {.now_ms = no_time, .file_open = peek_open, .file_drop = peek_drop,
+	    .file_size = peek_size, .file_read = peek_read, .dir_list = peek_list};
+	struct reader reader = {{.world = &calls}, n->disk, safe};
+	struct st_dir *d;
+
+	if (st_dir_inspect(&reader.env, dir, ST_LOAD_READ_ONLY, &d) == RK_OK)
+		fn(arg, d);
+	st_dir_close(d);
+}
+
+static void
+find_manifest(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	const char *copy = rk_after_prefix(strrchr(path, '/') + 1, ST_FILE_MANIFEST);
+
+	(void)size;
+	if (copy != NULL && strlen(copy) == 1)
+		((struct manifest *)arg)->inode[*copy == '1'] = inode;
+}
+
+static void
+collect_tags(void *arg, struct st_dir *d)
+{
+	struct manifest *m = arg;
+	char path[PATH_MAX];
+
+	m->count = 0;
+	for (const struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;) {
+		int len = e->tag.number == 0 ? 0 : snprintf(path, sizeof path, "%s/%s-%d", d->path, e->topic, e->partition);
+		if (len > 0)
+			*(struct tagged *)rk_mem_room((void **)&m->at, m->count++, &m->cap, sizeof *m->at) =
+			    (struct tagged){ rk_hash(path, (size_t)len, 0), e->tag };
+	}
+}
+
+static void
+take_tag(struct cl_node *n, struct folder *f)
+{
+	struct manifest *m = &n->cache->manifest[f->dir][f->safe];
+	const char *dir = f->dir == 0 ? n->data : n->second;
+	uint64_t versions[ST_COPIES][2] = { { 0 } };
+
+	if (m->hash == 0)
+		m->hash = rk_hash(dir, strlen(dir), 0);
+	if (m->names != sim_disk_version(n->disk, f->safe, m->hash)) {
+		m->names = sim_disk_version(n->disk, f->safe, m->hash);
+		m->inode[0] = m->inode[1] = NULL;
+		sim_disk_each(n->disk, f->safe, dir, find_manifest, m);
+	}
+	for (uint32_t i = 0; i < ST_COPIES; i++)
+		if (m->inode[i] != NULL) {
+			versions[i][0] = sim_inode_version(m->inode[i]);
+			versions[i][1] = sim_inode_syncs(m->inode[i]);
+		}
+	uint64_t version = rk_hash(versions, sizeof versions, 0);
+	if (m->version != version) {
+		m->version = version;
+		if (m->inode[0] == NULL && m->inode[1] == NULL)
+			m->count = 0;
+		else /* an unreadable directory keeps its tags */
+			cl_look_manifest(n, dir, f->safe, collect_tags, m);
+	}
+	if (f->manifest_version == version)
+		return;
+	f->manifest_version = version;
+	f->journal_changes = UINT64_MAX;
+	f->tag.number = f->copies.count = 0;
+	for (uint32_t i = 0; i < m->count; i++)
+		if (m->at[i].folder == f->hash)
+			f->tag = m->at[i].tag;
 }
 
 /* --- the journal, read by its description (storage/commit/ring.h) and not by the node's code */
@@ -179,11 +335,10 @@ take_copies(struct cl_node *n, struct folder *f)
 	f->copies.count = 0;
 	for (const struct block *b = j->block; b < j->block + JOURNAL_BLOCKS; b++)
 		for (uint32_t k = 0; k < b->copies.count; k++)
-			for (uint32_t i = 0; i < f->tags.count; i++)
-				if (f->tags.at[i].number == b->copies.at[k].tag) {
-					add_copy(&f->copies, b->copies.at[k]);
-					f->copies.at[f->copies.count - 1].base = f->tags.at[i].segment;
-				}
+			if (f->tag.number == b->copies.at[k].tag) {
+				add_copy(&f->copies, b->copies.at[k]);
+				f->copies.at[f->copies.count - 1].base = f->tag.segment;
+			}
 }
 
 static bool
@@ -298,7 +453,7 @@ segment(const struct segment *s, uint64_t pos, int64_t from, bool safe, int64_t 
 static void
 list(struct cl_node *n, struct folder *f)
 {
-	f->count = f->tags.count = f->copies.count = 0;
+	f->count = f->copies.count = 0;
 	f->swap.inode = NULL;
 	f->journal_changes = UINT64_MAX;
 	sim_disk_each(n->disk, f->safe, f->path, file, f);
@@ -327,7 +482,9 @@ folder_in(struct cl_node *n, uint32_t dir, const struct cl_part *p, bool safe)
 	if (f->names != names)
 		list(n, f);
 	f->names = names;
-	if (f->tags.count > 0)
+	if (f->count > 0)
+		take_tag(n, f);
+	if (f->count > 0 && f->tag.number != 0)
 		take_copies(n, f);
 	return f;
 }
@@ -343,11 +500,12 @@ cl_look_free(struct cl_node *n)
 		for (struct folder *f = c->folders[i], *next; f != NULL; f = next) {
 			next = f->next;
 			rk_mem_put(f->at);
-			rk_mem_put(f->tags.at);
 			rk_mem_put(f->copies.at);
 			rk_mem_put(f);
 		}
 	for (uint32_t k = 0; k < 2; k++) {
+		rk_mem_put(c->manifest[k][false].at);
+		rk_mem_put(c->manifest[k][true].at);
 		for (uint32_t i = 0; i < JOURNAL_BLOCKS; i++)
 			rk_mem_put(c->journal[k].block[i].copies.at);
 		for (uint32_t i = 0; i < INDEXES; i++)

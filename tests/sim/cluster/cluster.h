@@ -785,6 +785,9 @@ typedef bool cl_look_fn(void *arg, const struct cl_batch *); /* false: enough */
 bool cl_look(struct cl_node *, const struct cl_part *, int64_t from, bool safe, cl_look_fn *, void *arg);
 bool cl_look_in(struct cl_node *, uint32_t dir, const struct cl_part *, int64_t from, bool safe, cl_look_fn *, void *);
 bool cl_look_has(struct cl_node *, const struct cl_part *, int64_t base, uint64_t hash, bool safe);
+struct st_dir;
+/* Calls fn with the accounts of a log directory, unless it cannot be read. */
+void cl_look_manifest(struct cl_node *, const char *dir, bool safe, void (*fn)(void *arg, struct st_dir *), void *arg);
 void cl_look_free(struct cl_node *);
 
 /* cl_wire.c */
