@@ -44,13 +44,12 @@ add_entry(struct st_ring *r, uint64_t tag, uint32_t pos, uint32_t len)
 }
 
 static void
-add_name(struct st_ring *r, struct st_log *l)
+add_name(struct st_ring *r, const struct st_log *l)
 {
 	const struct st_entry *e = l->entry;
 	uint8_t *to = r->frame.bytes + r->len + ST_COPY_HEAD;
-	struct rk_uuid id;
+	struct rk_uuid id = l->has_id ? l->topic_id : e->topic_id;
 
-	(void)!st_log_topic_id(l, &id);
 	rk_put64(to, e->tag.number);
 	rk_put64(to + 8, (uint64_t)e->tag.segment);
 	rk_put64(to + 16, r->dir->manifest->durable);
@@ -108,6 +107,7 @@ on_written(void *arg, enum rk_err err)
 		struct st_log *l = c->log;
 		rk_list_del(&c->in_frame);
 		if (err == RK_OK) {
+			st_check_written(l);
 			st_durable_journaled(l, c->from, c->to);
 		} else {
 			l->hot->commit.must_sync = true;

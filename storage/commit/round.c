@@ -183,6 +183,7 @@ files_synced(struct st_log *l, const struct st_sync *r)
 {
 	struct st_hot *h = l->hot;
 
+	st_check_written(l);
 	st_durable_synced(l, rk_min(r->target, l->end));
 	st_resume_round_over(l);
 	if (h->checkpoint.state == ST_CHECKPOINT_SYNCING)
@@ -423,6 +424,7 @@ finish_wait(struct st_log *l, enum rk_err err)
 	l->hot->settling = false;
 	if (l->stable < l->end && l->on_stable != NULL && st_commit_uses_queues(l)) /* st_log_sync will find nothing to do */
 		st_commit_request(l);
+	st_check_written(l);
 	st_durable_synced(l, l->end);
 	take_waiting(l);
 	st_commit_review(l);

@@ -104,6 +104,7 @@ check_logs(struct st_dir *d, bool of_kafka)
 			st_import_folder(d, e, of_kafka);
 		if (e->found)
 			st_check_log(d, e);
+		st_accepted_check_markers(d, e);
 	}
 }
 

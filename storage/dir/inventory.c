@@ -109,6 +109,7 @@ st_inventory_move(struct st_dir *from, struct st_dir *to, struct st_replica r)
 		return;
 	if (st_check_describe(e).records) /* it may be another history of the partition, whose records nobody has deleted */
 		st_account_set(to, e, ST_LOG_START, -1);
+	st_accepted_check_markers(to, e);
 	if (!from->was_clean && st_entry_file(to, e, "", path)) /* its recovery has to wait, but that journal does not */
 		(void)!st_redo_save_folder(from, e->tag, path);
 }

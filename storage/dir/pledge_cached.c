@@ -27,7 +27,10 @@ st_pledge_cache(struct st_log *l)
 	}
 	if (d->cached)
 		l->cached_end = l->end;
-	if (l->claimed && rk_uuid_zero(l->entry->topic_id) && l->sync == NULL) /* so that the manifest lists the folder */
+	const struct st_segment *s = l->hot != NULL ? st_log_active(l) : NULL;
+	bool unlisted = rk_uuid_zero(l->entry->topic_id) ? l->claimed
+	    : s != NULL && s->bytes > 0 && st_entry_listed(l->entry, s->base) == NULL;
+	if (unlisted && l->sync == NULL) /* so that the manifest lists the folder or the segment */
 		st_log_sync_files(l);
 	return d->cached;
 }

@@ -425,7 +425,8 @@ close_txn(struct st_producers *t, struct st_producer *p)
 }
 
 /* A replay can meet a marker before the scrub has repaired it. If its transaction stayed open, the producer's next
- * marker would decide it again. The outcome matters only where the transaction index is lost too. */
+ * marker would decide it again. The outcome matters only where the transaction index is lost too, and the operator has
+ * then accepted the loss of those records (storage/manifest/check.h). */
 static bool
 note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, size_t len,
     struct st_ended *ended)
@@ -451,7 +452,7 @@ note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, siz
 	*e = (struct ended){first, last};
 	t->ended_count++;
 	if (ended != NULL)
-		*ended = (struct st_ended){p->id, first, last, m.aborted || !m.known};
+		*ended = (struct st_ended){p->id, first, last, m.aborted || damaged};
 	return true;
 }
 

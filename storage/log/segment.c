@@ -706,8 +706,9 @@ st_segment_abort(struct st_log *l, struct st_segment *s, const struct st_aborted
 	if (err != RK_OK)
 		return err;
 	err = rk_file_size(f, &size);
-	if (err == RK_OK)
-		err = rk_file_write(f, size - size % TXN_EACH, entry, sizeof entry);
+	if (err == RK_OK && st_check_aborts_size(l, s, size)
+	    && (err = rk_file_write(f, size - size % TXN_EACH, entry, sizeof entry)) == RK_OK)
+		s->aborts_bytes = (uint32_t)(size - size % TXN_EACH + TXN_EACH);
 	rk_file_drop(f);
 	st_durable_written(s, ST_FILE_ABORTS);
 	if (err == RK_OK && size == 0)
@@ -729,7 +730,7 @@ st_segment_aborted(struct st_log *l, struct st_segment *s, struct rk_arena *a,
 	if (!st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, a, &text);
-	if ((err == RK_OK || err == RK_NOT_FOUND) && !st_check_aborts_match(l, s->base, err == RK_OK ? text : RK_STR_NULL))
+	if ((err == RK_OK || err == RK_NOT_FOUND) && !st_check_aborts_match(l, s, err == RK_OK ? text : RK_STR_NULL))
 		return RK_KAFKA_STORAGE_ERROR;
 	s->txn_none = err == RK_NOT_FOUND;
 	if (err != RK_OK)
@@ -770,6 +771,7 @@ st_segment_cut_aborted(struct st_log *l, struct st_segment *s, int64_t offset)
 	rk_arena_free(&a);
 	if (err != RK_OK)
 		return err;
+	s->aborts_bytes = (uint32_t)rk_min(s->aborts_bytes, keep * TXN_EACH);
 	if (!st_segment_path(l, s->base, ST_FILE_TXN_INDEX, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	err = rk_file_open(st_log_env(l), path, RK_OPEN_WRITE, &f);

@@ -15,6 +15,7 @@ struct st_segment {
 	struct rk_file *log;      /* NULL: not opened */
 	uint32_t bytes;
 	uint32_t since_entry;     /* bytes since the last index entry */
+	uint32_t aborts_bytes;    /* that this process has left in the .txnindex, which the manifest lists later */
 	bool dirty;               /* written since the last round of sync began */
 	bool closing;             /* rolled: its indexes are to be synced with it */
 	bool txn_dirty;           /* .txnindex was written since the last round */

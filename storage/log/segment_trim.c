@@ -62,6 +62,13 @@ st_segment_unpad(struct st_log *l, struct st_segment *s, int64_t end)
 	st_scan_end(&scan);
 	if (!padded || !st_segment_only_zeros(s, pos))
 		return RK_OK;
+	const st_listed *x = st_entry_listed(l->entry, s->base);
+	if (x != NULL && x->bytes > pos) { /* the import has counted the zeros */
+		st_account_list(l->dir, l->entry, s->base)->bytes = pos;
+		st_manifest_retract(l->dir, l->entry);
+	}
+	if ((err = st_manifest_settle(l->dir)) != RK_OK)
+		return err;
 	/* Not synced: if the zeros come back, they are removed again. */
 	s->bytes = pos;
 	return rk_file_truncate(s->log, pos);

@@ -94,7 +94,9 @@ st_check_log(struct st_dir *d, struct st_entry *e)
 		if (s->base >= e->recovery)
 			forget_aborts(d, e, s);
 		bool missing = mark_missing(d, e, s, true);
-		if (s->end <= e->start || ((missing || !d->was_clean) && was_changing(d, e, i))) {
+		/* A segment below the log start stays listed until retention has deleted it. */
+		bool deleted = s->end <= e->start && (!d->was_clean || differs(d, e, s->base, ST_FILE_SEGMENT, s->bytes, NULL));
+		if (deleted || ((missing || !d->was_clean) && was_changing(d, e, i))) {
 			st_account_unlist(d, e, i);
 			continue;
 		}
@@ -183,10 +185,11 @@ st_check_describe(const struct st_entry *e)
 		end = s->end;
 		count++;
 	}
-	m.records = count > 0;
+	m.records = count > 0 || x->lacks_outcome;
 	const char *later = count > 0 && x->at[x->count - 1].lacks_records ? ", and possibly later ones" : "";
 	if (count == 0)
-		snprintf(m.text, sizeof m.text, "%020" PRId64 ".txnindex is missing or corrupt", first_index);
+		snprintf(m.text, sizeof m.text, "%020" PRId64 ".txnindex is missing or corrupt%s", first_index,
+		    x->lacks_outcome ? ", and a damaged marker hides whether some records were committed" : "");
 	else if (x->at[0].lacks_records && x->at[0].bytes == ST_UNKNOWN_SEGMENTS)
 		snprintf(m.text, sizeof m.text, "the segments before %020" PRId64 ".log%s are missing (between offsets %" PRId64
 		    " and %" PRId64 ")", x->at[0].end, count > 1 ? " and some later ones" : "", first, end - 1);
@@ -276,14 +279,55 @@ st_log_probe(struct st_log *l)
 	return others + 1;
 }
 
-bool
-st_check_aborts_match(struct st_log *l, int64_t base, struct rk_str txnindex)
+void
+st_check_written(struct st_log *l)
 {
-	st_listed *x = st_entry_listed(l->entry, base);
+	char path[PATH_MAX];
+
+	if (l->stable == l->end || st_log_broken(l) || l->entry->listed.count == 0 || l->entry->listed.incomplete)
+		return;
+	for (uint32_t i = st_log_floor(l, l->stable); i < l->hot->count; i++)
+		if (st_segment_path(l, l->hot->seg[i].base, ST_FILE_SEGMENT, path)
+		    && rk_path_writable(st_log_env(l), path) == RK_NOT_FOUND)
+			check_all(l);
+}
+
+/* No file matches that claim, so the next start rebuilds it. Recovery does that for a segment that is not listed. */
+static bool
+lose_aborts(struct st_log *l, const struct st_segment *s)
+{
+	if (st_entry_listed(l->entry, s->base) == NULL) {
+		st_log_break(l, "a .txnindex file was removed or shortened", RK_NOT_FOUND);
+		return false;
+	}
+	st_listed *x = st_account_list(l->dir, l->entry, s->base);
+	x->aborts_len = UINT32_MAX;
+	x->aborts_end = rk_max(x->aborts_end, s == st_log_active(l) ? l->end + 1 : s[1].base);
+	x->lacks_aborts = true;
+	raise_alarm(l->dir, l->entry);
+	return false;
+}
+
+bool
+st_check_aborts_size(struct st_log *l, const struct st_segment *s, uint64_t size)
+{
+	return size >= s->aborts_bytes || lose_aborts(l, s);
+}
+
+bool
+st_check_aborts_file(struct st_log *l, const struct st_segment *s)
+{
+	return !differs(l->dir, l->entry, s->base, ST_FILE_TXN_INDEX, s->aborts_bytes, NULL) || lose_aborts(l, s);
+}
+
+bool
+st_check_aborts_match(struct st_log *l, const struct st_segment *s, struct rk_str txnindex)
+{
+	st_listed *x = st_entry_listed(l->entry, s->base);
 
 	if (x == NULL || l->entry->listed.giving_up || x->aborts_len == 0
 	    || (txnindex.len >= (int64_t)x->aborts_len && rk_crc32c(0, txnindex.at, x->aborts_len) == x->aborts_crc))
-		return true;
+		return st_check_aborts_size(l, s, (uint64_t)rk_max(txnindex.len, 0));
 	x->lacks_aborts = true;
 	raise_alarm(l->dir, l->entry);
 	return false;

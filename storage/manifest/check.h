@@ -9,7 +9,7 @@
 enum st_accept { ST_ACCEPT_NONE, ST_ACCEPT_UNREPLICATED, ST_ACCEPT_ANY };
 
 struct st_missing {
-	bool records;  /* false: only .txnindex files are affected, which can be rebuilt */
+	bool records;  /* false: only .txnindex files are affected, and the records' markers can rebuild them */
 	bool readable; /* the log's end is intact, so it can be opened without any change */
 	enum st_accept accepted;
 	char text[256]; /* names the first file and the offsets */

@@ -1,6 +1,7 @@
 /* import_segments.c - lists an imported log's segments from the names of its files. See check.h.
  *
- * Sizes follow when the log is loaded. These signs show that a segment was already missing:
+ * The last size follows when the log is loaded, which compares its end with the recovery point.
+ * These signs show that a segment was already missing:
  *
  *	before the first one   a lower log start offset that is current, or an orphaned index at or above the log start
  *	between two            an orphaned index exactly where the records end, in a log that was never compacted */
@@ -136,6 +137,21 @@ add(struct st_dir *d, struct st_entry *e, int64_t base, int64_t end, uint32_t mi
 	d->manifest->alarm |= missing_bytes > 0;
 }
 
+/* 0 after an error. */
+static uint32_t
+size_of(struct st_dir *d, const struct st_entry *e, int64_t base)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+	uint64_t size = 0;
+
+	if (!st_entry_segment_path(d, e, base, ST_FILE_SEGMENT, path) || rk_file_open(d->env, path, RK_OPEN_READ, &f) != RK_OK)
+		return 0;
+	enum rk_err err = rk_file_size(f, &size);
+	rk_file_drop(f);
+	return err == RK_OK && size <= INT32_MAX ? (uint32_t)size : 0;
+}
+
 static void
 adopt(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, struct folder *all)
 {
@@ -149,6 +165,9 @@ adopt(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, struct
 	for (uint32_t i = 0; i < all->count && all->at[i].base < e->recovery; i++)
 		add(d, e, all->at[i].base, i + 1 < all->count ? rk_min(all->at[i + 1].base, e->recovery) : e->recovery,
 		    all->at[i].kind == ORPHAN);
+	for (st_listed *s = e->listed.at; d->was_clean && s + 1 < e->listed.at + e->listed.count; s++)
+		if (!s->lacks_records)
+			s->bytes = size_of(d, e, s->base);
 }
 
 void

@@ -40,6 +40,7 @@ struct st_listing {
 	uint32_t kept_last;   /* except so many at the end, which have not changed */
 	enum st_accept accepted;
 	bool incomplete, giving_up; /* not stored */
+	bool lacks_outcome;         /* a marker is damaged, so a lost .txnindex cannot be rebuilt; not stored */
 };
 
 /* Waits for an edit, without blocking. */
@@ -151,6 +152,7 @@ void st_account_segment(struct st_log *, struct st_segment *); /* lists it as fa
 void st_account_record(struct st_log *);                       /* the same for all that may have changed */
 /* A sync of all files has reached this offset. True: it has made a folder or a segment durable that was not listed. */
 bool st_account_synced(struct st_log *, int64_t offset);
+int64_t st_account_bytes(const struct st_log *); /* of a cold log's segments; -1: the manifest lacks a size */
 void st_account_take_times(struct st_log *); /* gives a loaded log's segments the timestamps that are listed */
 
 /* --- check.c */
@@ -160,7 +162,11 @@ void st_check_prefetch(struct st_dir *);
 struct st_missing st_check_describe(const struct st_entry *);
 bool st_check_may_open(const struct st_entry *);
 bool st_check_may_load(struct st_log *); /* looks for all files of a cold log */
-bool st_check_aborts_match(struct st_log *, int64_t base, struct rk_str txnindex);
+void st_check_written(struct st_log *);  /* looks for the segments of the records that are about to count as durable */
+/* False: the segment's .txnindex lacks entries that were written to it, and the log is now incomplete or broken. */
+bool st_check_aborts_size(struct st_log *, const struct st_segment *, uint64_t size);
+bool st_check_aborts_match(struct st_log *, const struct st_segment *, struct rk_str txnindex);
+bool st_check_aborts_file(struct st_log *, const struct st_segment *);
 bool st_check_lacks(const struct st_log *, int64_t first, int64_t last); /* a record in that range, inclusive */
 bool st_check_lacks_aborts(const struct st_log *, int64_t from);
 
@@ -180,6 +186,7 @@ int32_t st_entry_epoch_at(const struct st_dir *, const struct st_entry *, int64_
 int64_t st_export_flush(struct st_dir *); /* in the background. Returns when to be called again */
 rk_must_use enum rk_err st_export_all(struct st_dir *); /* blocks on I/O */
 
-/* --- storage/recovery/accepted.c, for a log whose entry gives up */
-rk_must_use enum rk_err st_accepted_finish(struct st_log *); /* after its recovery */
+/* --- storage/recovery/accepted.c */
+void st_accepted_check_markers(struct st_dir *, struct st_entry *); /* after st_check_log: sets lacks_outcome */
+rk_must_use enum rk_err st_accepted_finish(struct st_log *); /* after the recovery of a log whose entry gives up */
 #endif

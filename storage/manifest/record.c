@@ -1,5 +1,6 @@
 /* record.c - lists the segments of an open log, as far as they are durable. See manifest.h. */
 #include "storage/log/log_in.h"
+#include "protocol/batch.h"
 
 enum { ABORTS_AT_ONCE = 256 };
 
@@ -62,6 +63,8 @@ record(struct st_log *l, struct st_segment *s, int64_t synced)
 
 	if (s->bytes == 0 || s->base >= synced)
 		return s->base < synced;
+	if (s->aborts_bytes > x.aborts_len && !st_check_aborts_file(l, s))
+		return false;
 	if (end <= synced && (x.bytes != s->bytes || !x.timed || (s->ms_confirmed && s->max_ms > x.max_ms))) {
 		x.bytes = s->bytes;
 		x.timed = s->ms_known && s->ms_confirmed;
@@ -120,6 +123,18 @@ st_account_synced(struct st_log *l, int64_t offset)
 		return added;
 	record_all(l, offset);
 	return true;
+}
+
+int64_t
+st_account_bytes(const struct st_log *l)
+{
+	const struct st_listing *x = &l->entry->listed;
+	int64_t sum = 0;
+
+	for (uint32_t i = 0; i < x->count; sum += x->at[i++].bytes)
+		if (x->at[i].bytes < KP_BATCH_HEAD)
+			return -1;
+	return x->count > 0 && !x->incomplete && x->at[x->count - 1].end == l->end ? sum : -1;
 }
 
 void

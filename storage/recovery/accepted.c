@@ -1,9 +1,51 @@
 /* accepted.c - ends the recovery of an incomplete log (check.h) that continues with the records that are left.
  *
- * Aborted transactions are rebuilt from the records. The manifest changes last, so a start after a crash repeats
- * every step. */
+ * Aborted transactions are rebuilt from the markers, which needs the operator's consent if one is damaged. The manifest
+ * changes last, so a start after a crash repeats every step. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "protocol/batch.h"
+
+enum { MARKER_MAX = 128 };
+
+/* A marker is a short control batch without a sequence number. The damage may have changed one of the two. */
+static bool
+has_damaged_marker(struct st_dir *d, const struct st_entry *e, int64_t base)
+{
+	struct st_segment s;
+	struct st_scan scan;
+	char path[PATH_MAX];
+	uint8_t batch[MARKER_MAX];
+	uint64_t size = 0;
+	bool found = false;
+
+	st_segment_init(&s, base);
+	if (!st_entry_segment_path(d, e, s.base, ST_FILE_SEGMENT, path)
+	    || rk_file_open(d->env, path, RK_OPEN_READ, &s.log) != RK_OK)
+		return false;
+	if (rk_file_size(s.log, &size) == RK_OK)
+		s.bytes = (uint32_t)rk_min(size, INT32_MAX);
+	st_scan_begin(&scan, &s, 0, s.base, false);
+	while (!found && st_scan_next(&scan) == RK_OK && scan.next <= e->recovery) /* recovery checks the rest */
+		found = scan.len <= sizeof batch && scan.next > e->start
+		    && ((kp_batch_attr(scan.batch) & KP_ATTR_CONTROL) != 0
+			|| (kp_batch_producer(scan.batch) >= 0 && kp_batch_sequence(scan.batch) < 0))
+		    && rk_file_read(s.log, scan.at, batch, scan.len) == RK_OK && kp_batch_check(batch, scan.len) != RK_OK;
+	st_scan_end(&scan);
+	st_segment_close(&s);
+	return found;
+}
+
+/* All .txnindex files are rebuilt from the first one that is lost. */
+void
+st_accepted_check_markers(struct st_dir *d, struct st_entry *e)
+{
+	struct st_listing *x = &e->listed;
+	bool rebuilds = false;
+
+	for (uint32_t i = 0; x->incomplete && i < x->count && !x->lacks_outcome; i++)
+		x->lacks_outcome = (rebuilds |= x->at[i].lacks_aborts) && has_damaged_marker(d, e, x->at[i].base);
+}
 
 static enum rk_err
 rebuild_aborts(struct st_log *l, const st_listed *first)

@@ -497,7 +497,9 @@ START_TEST(an_abort_that_the_index_lacks_is_restored_from_its_marker)
 	put_many("k", _i == 2 ? 80 : 0, 1, KP_NONE);
 	append(marker_of(1, 0, true), 1);
 	roll();
+	scratch_stop();
 	cut_file("00000000000000000000.txnindex", 0);
+	scratch_start();
 	for (int round = 0; round < 2; round++) {
 		compact();
 		ck_assert_int_eq(told.err, RK_OK);
@@ -516,7 +518,9 @@ START_TEST(a_restored_abort_begins_in_a_segment_that_is_already_clean)
 	txn_put(1, 1, "b", "aborted");
 	append(marker_of(1, 0, true), 1);
 	roll();
+	scratch_stop();
 	cut_file("00000000000000000001.txnindex", 0);
+	scratch_start();
 	compact();
 	roll();
 	compact();

@@ -153,6 +153,20 @@ START_TEST(records_of_a_removed_segment_are_saved_from_the_journal)
 }
 END_TEST
 
+START_TEST(a_commit_notices_that_its_segment_was_removed)
+{
+	struct st_missing m;
+
+	st_log_claim(shelf.at[0].log);
+	st_log_sync_files(shelf.at[0].log);
+	shelf_rest();
+	ck_assert_int_eq(sim_disk_remove(shelf.disk, "/d/t-0/00000000000000000000.log"), RK_OK);
+	ck_assert_int_eq(shelf_append(0, _i == 0 ? 100 : LARGE), RK_OK);
+	shelf_rest();
+	ck_assert(st_dir_missing(shelf.dir, rk_lit("t"), 0, &m) && m.records);
+}
+END_TEST
+
 START_TEST(its_room_is_used_again)
 {
 	uint32_t copied = 0;
@@ -453,6 +467,7 @@ main(void)
 	tcase_add_test(t, a_mark_of_a_later_segment_counts_too);
 	tcase_add_loop_test(t, records_that_follow_damage_are_saved_from_the_journal, 0, 8);
 	tcase_add_loop_test(t, records_of_a_removed_segment_are_saved_from_the_journal, 0, 2);
+	tcase_add_loop_test(t, a_commit_notices_that_its_segment_was_removed, 0, 2);
 	tcase_add_test(t, its_room_is_used_again);
 	tcase_add_test(t, a_long_batch_goes_to_its_segment_alone);
 	tcase_add_test(t, after_a_clean_stop_nothing_needs_it);

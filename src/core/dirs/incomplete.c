@@ -71,8 +71,8 @@ examine(struct core_partition *p)
 	    "rejects writes on this broker, because files of its log are missing");
 	rk_list_del(&p->place);
 	core_place(p);
+	core_wake_all(p, RK_KAFKA_STORAGE_ERROR); /* before the high watermark can rise */
 	core_advance(p);
-	core_wake_all(p, RK_KAFKA_STORAGE_ERROR);
 	core_refill_soon(p);
 }
 

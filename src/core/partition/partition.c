@@ -8,6 +8,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
+#include "src/core/dirs/incomplete.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
@@ -23,6 +24,8 @@ heard_stable(void *arg, struct st_log *log)
 
 	rk_assert(p->log == log);
 	rk_assert(core_of(p)->magic == CORE_MAGIC);
+	if (core_of(p)->loaded && !core_of(p)->stopping) /* the records may be in a segment that was removed */
+		core_incomplete_look(core_of(p));
 	core_advance(p);
 	if (p->log != NULL && st_log_cleans(p->log))
 		core_apply_retention(p);

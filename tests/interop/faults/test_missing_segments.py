@@ -129,3 +129,15 @@ def test_only_replica_continues_after_the_command(start_cluster):
     assert m.start(PATIENCE) and eventually(lambda: produce(m, b"more") == 0)
     with m.conn(PATIENCE) as conn:
         assert [offset for offset, _ in conn.read_all("t", offset=1)] == [1, 3, 4, 5]
+
+
+@pytest.mark.parametrize("value", [b"journaled", bytes(300_000)], ids=["journal", "sync"])
+def test_no_write_into_a_removed_segment_is_acknowledged(start_cluster, value):
+    c = start_cluster(["rookery"], flat=True)
+    m = c[1]
+    fill(c)
+    for _ in range(5):
+        assert produce(m, b"more") == 0
+    segments(m)[-1].unlink()
+    assert produce(m, value) == STORAGE_ERROR
+    assert m.runs() and "is incomplete" in m.words()
