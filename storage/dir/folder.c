@@ -5,6 +5,7 @@
 struct probe {
 	struct st_dir *dir;
 	char folder[PATH_MAX];
+	int64_t last_base; /* of the listed segments */
 	enum rk_err err;
 };
 
@@ -18,12 +19,17 @@ folder_path(struct st_dir *d, struct rk_str topic, int32_t partition, const char
 	return n > 0 && n < PATH_MAX;
 }
 
+/* Each file costs a read of its inode, so of the closed segments only the records are checked. */
 static void
 check_file(void *arg, const char *name, bool is_dir)
 {
 	struct probe *p = arg;
 	char path[PATH_MAX];
+	int64_t base;
+	const char *kind = st_text_offset_name(name, &base);
 
+	if (kind != NULL && base < p->last_base && strcmp(kind, ST_FILE_SEGMENT) != 0)
+		return;
 	if (!is_dir && p->err == RK_OK && st_text_is_written(name))
 		p->err = snprintf(path, sizeof path, "%s/%s", p->folder, name) < PATH_MAX ? rk_path_writable(p->dir->env, path)
 											 : RK_KAFKA_STORAGE_ERROR;
@@ -32,8 +38,11 @@ check_file(void *arg, const char *name, bool is_dir)
 enum rk_err
 st_dir_check_writable(struct st_dir *d, struct rk_str topic, int32_t partition)
 {
+	const struct st_entry *e = st_dir_entry(d, topic, partition, false);
 	struct probe p = {.dir = d};
 
+	if (e != NULL && !e->left && e->listed.count > 0) /* recovery may write earlier ones */
+		p.last_base = e->listed.at[e->listed.count - 1].base;
 	if (d->env->world->path_writable == NULL)
 		return RK_OK;
 	enum rk_err err = folder_path(d, topic, partition, "", p.folder) ? rk_path_writable(d->env, p.folder)

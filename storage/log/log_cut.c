@@ -395,6 +395,20 @@ outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_m
 	return below;
 }
 
+static void
+look_in_manifest(struct st_log *l)
+{
+	const st_listed *oldest = l->entry->listed.at;
+	int64_t bytes = st_account_bytes(l);
+
+	if (bytes < 0 || !oldest->timed || oldest->max_ms < 0)
+		return;
+	l->looked = true;
+	l->oldest_ms = oldest->max_ms;
+	l->oldest_end = l->entry->listed.count > 1 ? oldest[1].base : l->end;
+	l->bytes = bytes;
+}
+
 /* A cold log does not grow, so what was seen when it was last looked at still tells whether to look
  * again. */
 static bool
@@ -516,6 +530,8 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 	l->more = false;
 	if (l->compact != NULL) /* it owns the row; there is a next time */
 		return 0;
+	if (cold && !l->looked && r->delete_old)
+		look_in_manifest(l);
 	if (st_log_broken(l) || !worth_a_look(l, r, now_ms) || st_log_warm(l) != RK_OK)
 		return 0;
 	int64_t over = r->retention_bytes < 0 ? -1 : st_log_bytes(l) - r->retention_bytes;

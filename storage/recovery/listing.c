@@ -294,36 +294,46 @@ may_be_padded(uint64_t size, uint32_t newer_segments)
 }
 
 static enum rk_err
-add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
+measure(struct st_log *l, struct st_segment *s, uint32_t newer_segments)
 {
-	struct st_segment s;
 	uint64_t size = 0;
 	char path[PATH_MAX];
+	enum rk_err err = st_segment_open(l, s, false);
 
-	st_segment_init(&s, base);
-	enum rk_err err = st_segment_open(l, &s, false);
 	if (err == RK_OK)
-		err = rk_file_size(s.log, &size);
+		err = rk_file_size(s->log, &size);
 	if (err == RK_OK && size > INT32_MAX) {
 		rk_say(RK_ERROR,
 		    "%s/%020" PRId64 ".log has %" PRIu64 " bytes, but a segment must be smaller than 2 GiB. To continue without its "
-		    "records, move the file out of the log directory.", st_log_path(l, path), base, size);
+		    "records, move the file out of the log directory.", st_log_path(l, path), s->base, size);
 		err = RK_CORRUPT_MESSAGE;
 	}
-	s.bytes = (uint32_t)size;
-	s.padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(&s);
-	s.made_ms = rk_now(st_log_env(l));
+	s->bytes = (uint32_t)size;
+	s->padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(s);
 	if (err == RK_OK && newer_segments <= 1)
-		rk_tail_trim(s.log);
-	if (s.log != NULL)
-		rk_file_drop(s.log);
-	s.log = NULL;
-	struct st_segment *to =
-	    rk_mem_room((void **)&l->hot->seg, l->hot->count, &l->hot->cap, sizeof *to);
-	*to = s;
-	l->hot->count++;
-	st_log_count_segments(l);
+		rk_tail_trim(s->log);
+	if (s->log != NULL)
+		rk_file_drop(s->log);
+	s->log = NULL;
 	return err;
+}
+
+/* The manifest has the size of a closed segment, and st_check_may_load has just compared it with the file. */
+static enum rk_err
+add_segment(struct st_check *c, const struct listing *x, uint32_t at)
+{
+	struct st_log *l = c->log;
+	const st_listed *listed = st_entry_listed(l->entry, x->base[at]);
+	struct st_segment *s = rk_mem_room((void **)&l->hot->seg, l->hot->count++, &l->hot->cap, sizeof *s);
+
+	st_segment_init(s, x->base[at]);
+	s->made_ms = rk_now(st_log_env(l));
+	st_log_count_segments(l);
+	if (c->recovers || l->entry->listed.incomplete || at + 2 >= x->count || listed == NULL || !listed->timed
+	    || listed->end != x->base[at + 1] || listed->end <= l->entry->start)
+		return measure(l, s, x->count - at - 1);
+	s->bytes = listed->bytes;
+	return RK_OK;
 }
 
 /* Removes the part of a batch in which a shortened segment ends. */
@@ -436,7 +446,7 @@ st_recovery_list(struct st_check *c)
 	if (err == RK_OK)
 		err = set_aside_restored(l, &x);
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
-		err = add_segment(l, x.base[i], x.count - i - 1);
+		err = add_segment(c, &x, i);
 	if (l->entry->tag.number != 0) {
 		x.companion = rk_max(x.companion, l->entry->tag.segment);
 		*(c->tags.at = rk_new(struct st_tag)) = l->entry->tag;

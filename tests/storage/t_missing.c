@@ -167,6 +167,34 @@ START_TEST(but_not_the_zeros_that_a_load_removes)
 }
 END_TEST
 
+START_TEST(a_load_opens_a_closed_segment_once)
+{
+	add_segments(SEGMENTS);
+	scratch_stop();
+	scratch_start();
+	uint32_t opens = x.w.opens;
+	ck_assert_int_eq(st_log_bytes(x.log), SEGMENTS * size_of(LOG0));
+	ck_assert_uint_lt(x.w.opens - opens, SEGMENTS * 3 / 2);
+}
+END_TEST
+
+/* Nothing is due; or a segment is, by its age, by the log's size or by the log start. */
+START_TEST(retention_loads_a_cold_log_only_to_delete)
+{
+	add_segments(SEGMENTS);
+	ck_assert_int_eq(st_log_set_start(x.log, _i == 3), RK_OK);
+	scratch_stop();
+	x.rules.delete_old = true;
+	x.rules.retention_ms = 1000;
+	x.rules.retention_bytes = (SEGMENTS - (_i == 2)) * size_of(LOG0);
+	scratch_start();
+	uint32_t opens = x.w.opens;
+	int64_t freed = st_log_clean(x.log, 1, x.w.wall_ms + 1000 + (_i == 1));
+	ck_assert_int_eq(freed > 0, _i > 0);
+	ck_assert_int_eq(x.w.opens > opens, _i > 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -180,6 +208,8 @@ main(void)
 	tcase_add_test(t, write_caching_lists_a_new_segment_at_once);
 	tcase_add_test(t, the_import_lists_the_sizes_of_closed_segments);
 	tcase_add_test(t, but_not_the_zeros_that_a_load_removes);
+	tcase_add_test(t, a_load_opens_a_closed_segment_once);
+	tcase_add_loop_test(t, retention_loads_a_cold_log_only_to_delete, 0, 4);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
