@@ -306,8 +306,6 @@ st_log_replace(struct st_log *l, const struct st_rebuild *b)
 {
 	enum rk_err err = st_log_broken(l) ? RK_KAFKA_STORAGE_ERROR : st_log_warm(l);
 
-	if (err == RK_OK) /* Recovery does not replay the journal into the records that it sets aside. */
-		err = st_log_sync_wait(l);
 	if (err != RK_OK)
 		return err;
 	if ((err = st_compact_cut(l)) != RK_OK)
