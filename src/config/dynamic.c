@@ -276,11 +276,24 @@ conf_dynamic_well_formed(const struct conf *c, enum conf_target target, const st
 	return why->len < 0;
 }
 
+/* Another broker may have accepted a default that is invalid here. That must not block the changes of other keys. */
+static bool
+is_older_error(struct rk_str text, const struct conf_notes *before, const struct conf_pair *p, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (memmem(text.at, (size_t)text.len, p[i].name.at, (size_t)rk_max(p[i].name.len, 0)) != NULL)
+			return false;
+	for (uint32_t i = 0; i < before->count; i++)
+		if (rk_str_eq(before->at[i].text, text))
+			return true;
+	return false;
+}
+
 static enum rk_err
 check_change(const struct conf *c, bool foreign, enum conf_target target, const struct conf_pair *p, uint32_t n,
     struct rk_arena *a, struct rk_str *why)
 {
-	struct conf_notes notes = {.arena = a};
+	struct conf_notes notes = {.arena = a}, before = {.arena = a};
 
 	if (!conf_dynamic_well_formed(c, target, p, n, a, why))
 		return RK_INVALID_REQUEST;
@@ -289,10 +302,12 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 		if (!foreign || !conf_listens(p[i].name))
 			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
 	conf_derive(tried, &notes);
-	if (notes.errors == 0)
+	if (notes.errors == 0) {
 		(foreign ? conf_single_key_rules : conf_rules)(tried, &notes);
+		(foreign ? conf_single_key_rules : conf_rules)(c, &before);
+	}
 	for (uint32_t i = 0; i < notes.count && why->len < 0; i++)
-		if (notes.at[i].level >= RK_ERROR)
+		if (notes.at[i].level >= RK_ERROR && !is_older_error(notes.at[i].text, &before, p, n))
 			*why = notes.at[i].text;
 	if (why->len < 0 && !foreign)
 		*why = compare(c, tried, a);

@@ -807,6 +807,21 @@ START_TEST(the_most_specific_layer_wins)
 }
 END_TEST
 
+START_TEST(an_invalid_default_from_another_broker_blocks_no_other_change)
+{
+	struct conf *c = with("");
+	const struct conf_pair other = { rk_lit("message.max.bytes"), rk_lit("5000") },
+	    invalid = { rk_lit("log.retention.ms"), rk_lit("0") },
+	    same = { rk_lit("log.cleaner.dedupe.buffer.size"), rk_lit("5") };
+
+	change(c, CONF_ALL_BROKERS, "log.cleaner.dedupe.buffer.size", "1000000");
+	ck_assert_int_eq(conf_dynamic_check(c, CONF_ALL_BROKERS, &other, 1, &arena, &why), RK_OK);
+	ck_assert_int_eq(conf_dynamic_check(c, CONF_ALL_BROKERS, &invalid, 1, &arena, &why), RK_INVALID_REQUEST);
+	ck_assert_int_eq(conf_dynamic_check(c, CONF_ALL_BROKERS, &same, 1, &arena, &why), RK_INVALID_REQUEST);
+	conf_free(c);
+}
+END_TEST
+
 /* Connections are known by their listener's place, and the host opens none while it runs. */
 START_TEST(a_running_node_keeps_its_listeners)
 {
@@ -957,6 +972,7 @@ main(void)
 	tcase_add_test(c, a_secret_is_never_shown);
 	tcase_add_test(c, the_most_specific_layer_wins);
 	tcase_add_test(c, a_running_node_keeps_its_listeners);
+	tcase_add_test(c, an_invalid_default_from_another_broker_blocks_no_other_change);
 	tcase_add_test(c, null_values_are_refused_together);
 	tcase_add_test(c, http_addresses_are_checked);
 	tcase_add_test(c, a_page_that_cannot_be_shown_as_it_is_set_is_refused);

@@ -362,25 +362,13 @@ deleted(struct cl_ask *a, const void *res)
 	    r != NULL && r->filter_results.len == 1 && r->filter_results.at[0].error_code == 0);
 }
 
-/* As in Kafka, a broker validates its whole configuration at each change. A broker with its own buffer size accepts a
- * default from cl_config.c that is invalid for the others, which then refuse every change until it is corrected. */
-static bool
-blames_cleaner_buffer(const struct cl *cl, struct rk_str message)
-{
-	static const char text[] = "log.cleaner.dedupe.buffer.size must be at least";
-
-	return cl->plan.config_gap_us > 0 && message.len > 0
-	    && memmem(message.at, (size_t)message.len, text, sizeof text - 1) != NULL;
-}
-
 static void
 regrouped(struct cl_ask *a, const void *res)
 {
 	const struct kp_incremental_alter_configs_res *r = res;
 	int16_t code = r == NULL || r->responses.len != 1 ? -1 : r->responses.at[0].error_code;
 
-	if ((code == rk_err_wire(RK_INVALID_REQUEST) || code == rk_err_wire(RK_INVALID_CONFIG))
-	    && !blames_cleaner_buffer(a->arg, r->responses.at[0].error_message))
+	if (code == rk_err_wire(RK_INVALID_REQUEST) || code == rk_err_wire(RK_INVALID_CONFIG))
 		cl_fail(a->arg, "a valid change of user groups is refused (%d)", code);
 	step(a->arg, -1, code == 0);
 }
