@@ -246,24 +246,80 @@ find_time(struct st_log *l, int64_t ms, int64_t limit, struct st_search *k, stru
 	return RK_OK;
 }
 
+/* The timestamp of the last time entry whose offset is below limit; -1: there is none. */
 static enum rk_err
-find_max(struct st_log *l, struct st_search *k, struct st_stamp *to)
+indexed_max_below(struct st_log *l, struct st_segment *s, int64_t limit, int64_t *ms)
+{
+	uint8_t entry[ST_TIMES];
+	enum rk_err err = st_segment_indexed(l, s);
+	uint32_t low = 0, high = st_index_count(&s->times);
+
+	*ms = -1;
+	while (err == RK_OK && low < high) {
+		uint32_t middle = low + (high - low) / 2;
+		err = st_index_get(&s->times, middle, entry);
+		if (err == RK_OK && s->base + (int32_t)rk_get32(entry + 8) < limit) {
+			*ms = rk_min(st_index_key(&s->times, entry), s->max_ms);
+			low = middle + 1;
+		} else {
+			high = middle;
+		}
+	}
+	return err;
+}
+
+/* The largest timestamp of the segment's batches below limit, and the last offset of the first one that has it. */
+static enum rk_err
+max_below(struct st_log *l, struct st_segment *s, int64_t limit, struct st_stamp *max)
+{
+	struct st_scan scan;
+	int64_t indexed_ms;
+	uint32_t pos;
+
+	*max = (struct st_stamp){s->max_last, s->max_ms, -1};
+	if (s->max_last < limit)
+		return RK_OK;
+	*max = (struct st_stamp){-1, -1, -1};
+	enum rk_err err = indexed_max_below(l, s, limit, &indexed_ms);
+	if (err == RK_OK)
+		err = near(l, s, rk_max(rk_min(indexed_ms, INT64_MAX - 1), -1) + 1, s->base, &pos);
+	if (err == RK_OK)
+		err = st_segment_open(l, s, false);
+	if (err != RK_OK)
+		return err;
+	st_scan_begin(&scan, s, pos, s->base, true);
+	while (scan.next < limit && (err = st_scan_next(&scan)) == RK_OK)
+		if (kp_batch_last(scan.batch) < limit && kp_batch_max_ms(scan.batch) > max->ms)
+			*max = (struct st_stamp){kp_batch_last(scan.batch), kp_batch_max_ms(scan.batch), -1};
+	if (err == RK_CORRUPT_MESSAGE)
+		st_damage_suspect(l, s->base, scan.at, scan.order.next, scan.fault);
+	st_scan_end(&scan);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+static enum rk_err
+find_max(struct st_log *l, int64_t limit, struct st_search *k, struct st_stamp *to)
 {
 	struct st_segment *best = NULL;
+	struct st_stamp largest = {-1, -1, -1}, max;
 	uint32_t pos, len;
 
-	for (uint32_t i = 0; i < l->hot->count; i++) {
+	for (uint32_t i = 0; i < l->hot->count && l->hot->seg[i].base < limit; i++) {
 		struct st_segment *s = &l->hot->seg[i];
 		enum rk_err err = times(l, s, k);
+		if (err == RK_OK)
+			err = max_below(l, s, limit, &max);
 		if (err != RK_OK)
 			return err;
-		if (s->max_ms >= 0 && (best == NULL || s->max_ms > best->max_ms))
+		if (max.ms > largest.ms) {
 			best = s;
+			largest = max;
+		}
 	}
 	if (best == NULL)
 		return RK_OK;
-	enum rk_err err = st_segment_find(l, best, best->max_last, &pos, &len);
-	return err == RK_OK ? in_batch(l, best, pos, len, best->max_ms, 0, k, to) : err;
+	enum rk_err err = st_segment_find(l, best, largest.offset, &pos, &len);
+	return err == RK_OK ? in_batch(l, best, pos, len, largest.ms, 0, k, to) : err;
 }
 
 enum rk_err
@@ -276,9 +332,9 @@ st_log_search(struct st_log *l, int64_t ms, int64_t limit, struct st_search *k, 
 	*to = (struct st_stamp){-1, -1, -1};
 	e->haste = k == NULL || k->patient ? NULL : k->lack;
 	if (err == RK_OK)
-		err = ms < 0 ? find_max(l, k, to) : find_time(l, ms, limit, k, to);
+		err = ms < 0 ? find_max(l, limit, k, to) : find_time(l, ms, limit, k, to);
 	e->haste = NULL;
-	if (err != RK_OK || (ms >= 0 && to->offset >= limit))
+	if (err != RK_OK || to->offset >= limit)
 		*to = (struct st_stamp){-1, -1, -1};
 	return judged(err);
 }

@@ -979,6 +979,26 @@ START_TEST(times_find_records)
 }
 END_TEST
 
+START_TEST(the_largest_timestamp_is_that_below_the_limit)
+{
+	struct st_stamp s;
+	struct st_seek *k;
+	struct told t = {0};
+
+	x.rules.segment_bytes = 20000;
+	fill(100, 3); /* record o has timestamp 1000 + o */
+	append(log_batch_of(10, 10, 5000), 3);
+	fill(50, 3);
+	append(log_batch_of(10, 10, 7000), 3);
+	for (int64_t limit = 0; limit <= 1520; limit += 10) {
+		int64_t offset = limit == 1520 ? 1519 : rk_min(limit, 1010) - 1;
+		ck_assert_int_eq(st_log_seek(x.log, -1, limit, NULL, &s, tell, &t, &k), RK_OK);
+		ck_assert_int_eq(s.offset, offset);
+		ck_assert_int_eq(s.ms, offset < 0 ? -1 : offset < 1000 ? 1000 + offset : offset == 1009 ? 5009 : 7009);
+	}
+}
+END_TEST
+
 START_TEST(epochs_end_where_the_next_begins)
 {
 	int32_t e;
@@ -1180,6 +1200,7 @@ main(void)
 	tcase_add_test(c, a_start_that_is_being_kept_gives_way_to_a_cut);
 	tcase_add_test(c, a_time_is_not_looked_for_behind_a_record_above_the_limit);
 	tcase_add_test(c, times_find_records);
+	tcase_add_test(c, the_largest_timestamp_is_that_below_the_limit);
 	tcase_add_test(c, a_search_by_time_reads_and_inflates_elsewhere);
 	tcase_add_test(c, a_search_reads_long_batches_elsewhere);
 	tcase_add_test(c, a_search_opens_no_batch_twice);

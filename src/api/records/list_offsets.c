@@ -208,7 +208,9 @@ seek(struct search *s, struct timed *t, struct st_stamp *to)
 		return RK_OK;
 	if (s->account == NULL && (s->account = api_account(s->call)) == NULL)
 		return RK_REQUEST_TIMED_OUT;
-	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, t->limit, s->account, to, found, t,
+	/* If committed records may lie beyond the limit, the largest timestamp below it is no result. */
+	int64_t limit = t->unknown && in->timestamp == MAX_TIMESTAMP ? INT64_MAX : t->limit;
+	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, limit, s->account, to, found, t,
 	    &t->seek);
 }
 
