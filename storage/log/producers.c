@@ -14,7 +14,8 @@
  * of the open transaction or -1.
  * <offset>.batches (ours): u32 'RKPB', u32 CRC-32C of all behind it, u32 the snapshot's CRC (it belongs to that very
  * file), i32 count, then for each producer with more than one batch: i64 id, u8 n, and n times, oldest first: i32 last
- * sequence, i64 last offset, i32 offset delta, i64 timestamp. */
+ * sequence, i64 last offset, i32 offset delta, i64 timestamp. The rest of the file, which 0.9.0 ignores, has the
+ * transactions whose markers may not be replicated, oldest first: i64 first offset, i64 offset of the marker. */
 #include "storage/log/producers.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
@@ -28,9 +29,11 @@ enum {
 	EACH = 46,
 	MORE_MAGIC = 0x524b5042,
 	MORE_HEAD = 16,
-	MORE_EACH = 24
+	MORE_EACH = 24,
+	ENDED_EACH = 16
 };
 enum { ABORT = 0, COMMIT = 1 };
+enum { ENDED_WRITTEN = 256 }; /* older ones count as part of the first that is written */
 enum { SPARE_ENTRIES = 16 }; /* an array shrinks to no less */
 enum { RETIRED_TAG = 0x7a, TAG_SHIFT = 56, GENERATION_SHIFT = 52 }; /* the high bits of a retired ID */
 enum { RETIRED_EPOCH = -2 }; /* as the coordinator epoch, because a client can make up any ID */
@@ -424,6 +427,16 @@ close_txn(struct st_producers *t, struct st_producer *p)
 	shrink((void **)&t->heap, t->in_txn, &t->heap_cap, sizeof *t->heap);
 }
 
+static void
+add_ended(struct st_producers *t, int64_t first, int64_t last)
+{
+	while (t->ended_count > t->ended_head && t->ended[t->ended_count - 1].first >= first)
+		t->ended_count--;
+	struct ended *e = rk_mem_room((void **)&t->ended, t->ended_count, &t->ended_cap, sizeof *e);
+	*e = (struct ended){first, last};
+	t->ended_count++;
+}
+
 /* A replay can meet a marker before the scrub has repaired it. If its transaction stayed open, the producer's next
  * marker would decide it again. The outcome matters only where the transaction index is lost too, and the operator has
  * then accepted the loss of those records (storage/manifest/check.h). */
@@ -446,11 +459,7 @@ note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, siz
 	close_txn(t, p);
 	if (first >= last) /* from a snapshot that does not match the log: no record precedes the marker */
 		return false;
-	while (t->ended_count > t->ended_head && t->ended[t->ended_count - 1].first >= first)
-		t->ended_count--;
-	struct ended *e = rk_mem_room((void **)&t->ended, t->ended_count, &t->ended_cap, sizeof *e);
-	*e = (struct ended){first, last};
-	t->ended_count++;
+	add_ended(t, first, last);
 	if (ended != NULL)
 		*ended = (struct st_ended){p->id, first, last, m.aborted || damaged};
 	return true;
@@ -765,8 +774,8 @@ void
 st_producers_write(
     const struct st_producers *t, struct rk_arena *a, struct rk_str *kafka, struct rk_str *more)
 {
-	size_t size = HEAD + (size_t)t->map.count * EACH, size_more = MORE_HEAD;
-	uint32_t count = 0, i = 0;
+	uint32_t count = 0, i = 0, ended = (uint32_t)rk_min(t->ended_count - t->ended_head, ENDED_WRITTEN);
+	size_t size = HEAD + (size_t)t->map.count * EACH, size_more = MORE_HEAD + (size_t)ended * ENDED_EACH;
 
 	for (const struct st_producer *p = walk_all(t, NULL); p != NULL;
 	     p = walk_all(t, p))
@@ -783,6 +792,10 @@ st_producers_write(
 			at = write_more(at, p);
 			count++;
 		}
+	}
+	for (uint32_t n = 0, from = t->ended_count - ended; n < ended; n++, at += ENDED_EACH) {
+		rk_put64(at, (uint64_t)t->ended[n == 0 ? t->ended_head : from + n].first);
+		rk_put64(at + 8, (uint64_t)t->ended[from + n].last);
 	}
 	rk_assert(i == t->map.count && (size_t)(at - m) == size_more);
 	rk_put16(k, LAYOUT);
@@ -848,6 +861,11 @@ read_more(struct st_producers *t, const uint8_t *at, const uint8_t *end, uint32_
 		remember(p, &newest);
 	}
 	rk_assert(at <= end);
+	for (; end - at >= ENDED_EACH; at += ENDED_EACH) {
+		int64_t first = (int64_t)rk_get64(at), last = (int64_t)rk_get64(at + 8);
+		if (first >= 0 && first < last)
+			add_ended(t, first, last);
+	}
 }
 
 bool

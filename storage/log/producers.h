@@ -74,8 +74,8 @@ int64_t st_producers_first_unstable(struct st_producers *, int64_t high);
 void st_producers_replicated(struct st_producers *, int64_t high); /* only forgets them */
 /* Transactions that have ended no longer keep the first unstable offset below this one. */
 void st_producers_stable_up_to(struct st_producers *, int64_t offset);
-/* A snapshot lists only open transactions, so first_unstable takes the markers before it for replicated. It is exact
- * once the high watermark has reached this offset. */
+/* Kafka's snapshot lists only open transactions, so without the companion first_unstable takes the markers before it
+ * for replicated. It is always exact once the high watermark has reached this offset. */
 int64_t st_producers_tracked_from(const struct st_producers *);
 void st_producers_track_from(struct st_producers *, int64_t offset); /* never lowers it */
 

@@ -450,7 +450,7 @@ START_TEST(a_marker_above_the_high_watermark_delays_compaction_after_a_restart_o
 	} else {
 		st_producers_stable_up_to(st_log_producers(x.log), how.high);
 	}
-	ck_assert_int_ne(st_log_first_unstable(x.log, how.high), 0);
+	ck_assert_int_eq(st_log_first_unstable(x.log, how.high), _i == 0 ? 0 : how.high); /* a snapshot keeps it */
 	ck_assert_int_eq(st_compact_look(x.log, &how, how.high, x.w.wall_ms, &d), RK_OFFSET_NOT_AVAILABLE);
 	how.high++;
 	compact();

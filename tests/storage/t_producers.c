@@ -185,6 +185,30 @@ START_TEST(the_first_unstable_offset_is_right_in_any_order_of_markers)
 }
 END_TEST
 
+/* Of many transactions, the oldest count as one. */
+START_TEST(a_snapshot_keeps_the_transactions_with_unreplicated_markers)
+{
+	const int64_t count = _i == 0 ? 3 : 1000, last = 10 * count;
+	struct rk_str kafka, more;
+	struct rk_arena a;
+
+	for (int64_t id = 1; id <= count; id++) {
+		begin_txn(id, 10 * id);
+		end_txn(id, 10 * id + 5);
+	}
+	st_producers_replicated(t, 16);
+	rk_arena_init(&a, 1 << 20);
+	st_producers_write(t, &a, &kafka, &more);
+	ck_assert_int_eq(st_producers_read(t, kafka, more), RK_OK);
+	ck_assert_int_eq(st_producers_first_open(t), -1);
+	ck_assert_int_eq(st_producers_first_unstable(t, 0), 20);
+	ck_assert_int_eq(st_producers_first_unstable(t, last - 5), last - 10);
+	ck_assert_int_eq(st_producers_first_unstable(t, last + 5), last);
+	ck_assert_int_eq(st_producers_first_unstable(t, last + 6), -1);
+	rk_arena_free(&a);
+}
+END_TEST
+
 static int64_t
 cpu_ns(void)
 {
@@ -341,6 +365,7 @@ main(void)
 	tcase_add_test(c, epochs_fence_and_begin_at_zero);
 	tcase_add_test(c, a_transaction_is_open_until_its_marker);
 	tcase_add_loop_test(c, the_first_unstable_offset_is_right_in_any_order_of_markers, 0, 2);
+	tcase_add_loop_test(c, a_snapshot_keeps_the_transactions_with_unreplicated_markers, 0, 2);
 	tcase_add_loop_test(c, the_first_unstable_offset_costs_no_walk_of_the_producers, 0, 3);
 	tcase_set_timeout(c, 60);
 	tcase_add_test(c, idle_producers_go_but_not_from_a_transaction);

@@ -290,7 +290,7 @@ increment(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_res *re
 	return RK_OK;
 }
 
-/* A producer snapshot omits the transactions that have ended. If a follower has loaded one from above its high
+/* Kafka's producer snapshot omits the transactions that have ended. If a follower has loaded one from above its high
  * watermark, their markers may be uncommitted, and its last stable offset may be above the leader's. */
 static bool
 stable_offset_unknown(const struct core_partition *p, struct st_log *log)
