@@ -111,6 +111,7 @@ struct node {
 	int64_t started_ms;
 	int64_t due_ms;           /* when the event loop should run next; 0: it has not run yet */
 	int64_t stall_end_ms;     /* when it last ran NODE_STALL_MS later than that */
+	int64_t stalled_ms;       /* the sum of such delays */
 	int64_t lease_ms;         /* node_broker_lease is to be asked from then on */
 	rk_done *stopped;
 	void *stopped_arg;
@@ -124,6 +125,7 @@ void node_rearm(struct node *);
 enum { NODE_STALL_MS = 1000 };
 /* The end of the latest time for which the node was frozen or blocked; 0: there was none. */
 int64_t node_stall_end_ms(const struct node *);
+int64_t node_stalled_ms(const struct node *); /* the sum of all those times */
 /* Logs a fatal error and marks the node as failed. The environment then stops it. */
 void node_fail(struct node *, const char *why);
 #endif

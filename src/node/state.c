@@ -22,12 +22,24 @@ node_failed(const struct node *n)
 	return n->failed;
 }
 
+static int64_t
+current_stall_ms(const struct node *n)
+{
+	int64_t late_ms = rk_now(n->env) - n->due_ms;
+
+	return n->due_ms > 0 && late_ms >= NODE_STALL_MS ? late_ms : 0;
+}
+
 int64_t
 node_stall_end_ms(const struct node *n)
 {
-	int64_t now_ms = rk_now(n->env);
+	return current_stall_ms(n) > 0 ? rk_now(n->env) : n->stall_end_ms;
+}
 
-	return n->due_ms > 0 && now_ms - n->due_ms >= NODE_STALL_MS ? now_ms : n->stall_end_ms;
+int64_t
+node_stalled_ms(const struct node *n)
+{
+	return n->stalled_ms + current_stall_ms(n);
 }
 
 void
@@ -36,6 +48,7 @@ node_rearm(struct node *n)
 	int64_t at = rk_timers_next(&n->timers);
 
 	n->stall_end_ms = node_stall_end_ms(n);
+	n->stalled_ms = node_stalled_ms(n);
 	n->due_ms = rk_max(at, rk_now(n->env));
 	if (at != INT64_MAX)
 		n->env->world->wake(n->env, at);

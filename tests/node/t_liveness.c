@@ -182,6 +182,24 @@ START_TEST(a_stall_of_all_nodes_fences_nobody)
 }
 END_TEST
 
+/* With this fetch timeout, the controller stays active. It wakes first, so it finds no heartbeat waiting. */
+START_TEST(a_stall_of_the_controller_does_not_count_as_silence)
+{
+	for (int32_t id = 1; id <= NODES; id++)
+		restart_with(id, "controller.quorum.fetch.timeout.ms=20000");
+	int32_t controller = cluster_controller(), returns = follower(), stays = returns % NODES + 1;
+
+	freeze(controller, 11000);
+	freeze(returns, 12000);
+	freeze(stays, 60000);
+	cluster_pass(15000);
+	ck_assert_int_eq(cluster_controller(), controller);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_WARN, "Fenced broker"), 0);
+	cluster_pass(6000);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_WARN, LATE), 1);
+}
+END_TEST
+
 START_TEST(slow_disks_expire_no_lease)
 {
 	create_topic("t", 3);
@@ -237,7 +255,8 @@ main(void)
 	    a_ping_from_before_a_voter_change_does_not_count,
 		a_process_that_has_not_registered_is_no_successor, a_broker_that_returns_during_its_fencing_leads_again,
 		false_alarms_double_the_lease_and_calm_halves_it, a_stall_of_all_nodes_fences_nobody, slow_disks_expire_no_lease,
-		a_majority_that_refuses_connections_ends_the_lease, a_timeout_that_the_operator_has_set_is_respected };
+		a_majority_that_refuses_connections_ends_the_lease, a_timeout_that_the_operator_has_set_is_respected,
+		a_stall_of_the_controller_does_not_count_as_silence };
 
 	return claims("liveness", all, rk_countof(all), cluster_start, cluster_stop);
 }

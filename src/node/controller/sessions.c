@@ -27,6 +27,7 @@ struct session {
 	struct node *node;
 	int32_t id;
 	int64_t heard_ms, offset;
+	int64_t stalled_ms;      /* node_stalled_ms at heard_ms */
 	int64_t leaving;         /* see struct meta_sessions */
 	struct node_conn *conn;  /* its last heartbeat came over; NULL: broken, or never heard of */
 	bool known;              /* heard of by this controller */
@@ -56,6 +57,13 @@ struct node_sessions {
 	bool leads;
 };
 
+static void
+renew(struct session *s)
+{
+	s->heard_ms = rk_now(s->node->env);
+	s->stalled_ms = node_stalled_ms(s->node);
+}
+
 static struct session *
 find(struct node *n, int32_t id, bool make)
 {
@@ -67,7 +75,8 @@ find(struct node *n, int32_t id, bool make)
 	if (!make)
 		return NULL;
 	struct session *s = rk_new(struct session);
-	*s = (struct session){ .node = n, .id = id, .heard_ms = rk_now(n->env), .offset = -1, .leaving = -1 };
+	*s = (struct session){ .node = n, .id = id, .offset = -1, .leaving = -1 };
+	renew(s);
 	rk_list_init(&s->ask.at);
 	rk_list_init(&s->errand.link);
 	rk_list_init(&s->back.link);
@@ -79,6 +88,13 @@ static bool
 expired(const struct session *s)
 {
 	return rk_now(s->node->env) - s->heard_ms >= s->node->conf->broker_session_timeout_ms;
+}
+
+/* When its silence gets it fenced. This node reads no heartbeats while it is stalled, so that time does not count. */
+static int64_t
+deadline_ms(const struct session *s)
+{
+	return s->heard_ms + s->node->conf->broker_session_timeout_ms + node_stalled_ms(s->node) - s->stalled_ms;
 }
 
 /* Registered and unfenced, as of the last commit. */
@@ -156,7 +172,7 @@ plan_fence(struct node_errand *e, struct meta_plan *p)
 
 	if (s->dead)
 		why = "its connection was lost, and its listener refuses connections";
-	else if (expired(s))
+	else if (rk_now(s->node->env) >= deadline_ms(s))
 		why = "no heartbeat within broker.session.timeout.ms";
 	else if (s->wants_fence)
 		why = "it asked to be fenced";
@@ -312,13 +328,13 @@ look(struct node *n)
 		struct session *s = rk_of(m, struct session, at);
 		if (s->id == n->conf->node_id || !unfenced(n, s->id))
 			continue;
-		if (expired(s)) {
+		if (now >= deadline_ms(s)) {
 			RK_RARE("controller: a broker's session expires");
 			fence(s);
 		} else if (!s->dialled && now - s->heard_ms >= silent) {
 			dial(s);
 		}
-		next = rk_min(next, s->heard_ms + (s->dialled ? session : silent));
+		next = rk_min(next, s->dialled ? deadline_ms(s) : s->heard_ms + silent);
 	}
 	if (all->leads && next < INT64_MAX)
 		rk_timer_set(&n->timers, &all->timer, rk_max(next, now + 10));
@@ -371,7 +387,7 @@ node_sessions_beat(struct api_call *c, const struct kp_broker_heartbeat_req *q)
 
 	/* Elections have passed it over in these cases. */
 	bool first = !s->known || s->dialled || expired(s) || (s->conn == NULL && c->node != NULL);
-	s->heard_ms = rk_now(n->env);
+	renew(s);
 	s->offset = q->current_metadata_offset;
 	s->conn = c->gone ? NULL : c->node; /* it may have waited for its turn longer than its connection lived */
 	s->known = true;
@@ -483,7 +499,7 @@ node_sessions_lead(struct node *n, int32_t before)
 	meta_view_begin(n->image, &v);
 	for (int64_t id = 0; meta_broker_next(&v, id, &a, &b); id = (int64_t)b.broker_id + 1) {
 		struct session *s = find(n, b.broker_id, true);
-		s->heard_ms = rk_now(n->env);
+		renew(s);
 		s->offset = s->leaving = -1;
 		s->known = s->dead = s->dialled = s->spared = false;
 		s->conn = NULL;

@@ -271,13 +271,12 @@ expect_no_suspension(struct cl *cl)
 			}
 }
 
-/* A controller that was paused, or a sole one that was cut off, finds every session expired and fences brokers, as
- * Kafka's does: then leaders change. */
+/* A sole controller that was cut off cannot tell that from a failure of all brokers, and fences them. */
 static void
 expect_renewal(struct cl *cl, enum failure how)
 {
 	int64_t end_us = cl->sim->now_us + 2 * PATIENCE;
-	bool fences = how == PAUSE || (how == CUT && cl->plan.controllers == 1);
+	bool fences = how == CUT && cl->plan.controllers == 1;
 
 	while (cl->failure[0] == 0 && leases_expired(cl) > 0) {
 		if (cl->sim->now_us > end_us)
