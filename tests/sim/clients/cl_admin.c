@@ -89,7 +89,6 @@ extra_made(struct cl_ask *a, const void *res)
 
 	if (res != NULL && (first_error(res) == 0 || first_error(res) == EXISTS))
 		x->made = true;
-	x->resent = a->conn->who->cl->sim->now_us >= x->resent_us;
 }
 
 static void
@@ -113,7 +112,6 @@ one_more(struct cl *cl)
 	if (cl->extras == CL_EXTRAS)
 		return;
 	snprintf(x->name, sizeof x->name, "x%u", cl->extras++);
-	x->resent_us = cl->sim->now_us + cl->plan.controller_timeout_ms * MS;
 	create(cl, x->name, 1 + (int32_t)sim_below(cl->sim, 3), extra_made, x);
 }
 

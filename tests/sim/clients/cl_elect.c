@@ -22,6 +22,7 @@ cl_elect_unclean(struct cl *cl, int32_t node, const char *topic, int32_t partiti
 
 	if (cl->elector.client.cl == NULL)
 		cl_client_init(cl, &cl->elector.client, CL_CLIENT_PLACE + 7);
+	cl->deleter.forced |= strcmp(topic, "deleted") == 0;
 	cl_tell(cl, "%s-%d: the operator forces an election", topic, partition);
 	cl_ask(&cl->elector.client, node, KP_ELECT_LEADERS, 2, &q, TIMEOUT_MS * MS, ignore_response, NULL);
 }

@@ -714,8 +714,7 @@ cl_verify_topics(struct cl *cl)
 			bool there = meta_topic_named(&v, rk_str_of(cl->extra[k].name), &t);
 			if (!there && cl->extra[k].made && !cl->extra[k].asked)
 				cl_fail(cl, "topic %s was acknowledged and is not there on node %d", cl->extra[k].name, cl->node[i].id);
-			if (there && cl->extra[k].gone
-			    && (rk_uuid_eq(t.id, cl->extra[k].gone_id) || !(cl->extra[k].resent || is_peers_topic(cl, &v, t.id, k))))
+			if (there && cl->extra[k].gone && (rk_uuid_eq(t.id, cl->extra[k].gone_id) || !is_peers_topic(cl, &v, t.id, k)))
 				cl_fail(cl, "topic %s was deleted, as was acknowledged, and is there on node %d", cl->extra[k].name,
 				    cl->node[i].id);
 		}

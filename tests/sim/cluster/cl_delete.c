@@ -3,7 +3,7 @@
  * It has a topic of its own, to which it writes, of which it deletes all that is committed, and whose beginning it asks
  * for. What DeleteRecords has acknowledged is deleted on the disks of all that were in the ISR or the ELR: whatever
  * dies, and whichever of them leads then, the partition never begins earlier again. Another replica may bring records
- * back if it leads after those have lost files or their page cache (doc/limitations.md). */
+ * back only if the operator forces its election (doc/limitations.md). */
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/list_offsets.h"
@@ -134,7 +134,7 @@ cl_delete_watch(struct cl *cl)
 		if (p == NULL || !p->leads)
 			continue;
 		d->newest_epoch = (int32_t)rk_max(d->newest_epoch, p->leader_epoch);
-		if ((d->promised >> n->id & 1) == 0 && p->leader_epoch > d->epoch && p->log != NULL)
+		if (d->forced && (d->promised >> n->id & 1) == 0 && p->leader_epoch > d->epoch && p->log != NULL)
 			d->gone = rk_min(d->gone, st_log_start(p->log));
 	}
 }
@@ -183,7 +183,7 @@ told(struct cl_ask *a, const void *res)
 		return;
 	d->told_us = cl->sim->now_us;
 	int64_t begins = r->topics.at[0].partitions.at[0].offset;
-	if (begins < a->number && (d->promised >> cl->node[a->node].id & 1) == 0)
+	if (d->forced && begins < a->number && (d->promised >> cl->node[a->node].id & 1) == 0)
 		d->gone = rk_min(d->gone, begins);
 	else if (begins < rk_min(a->number, d->gone))
 		cl_fail(cl, "node %d tells that a partition begins at %" PRId64 ", and its records were deleted below %" PRId64,

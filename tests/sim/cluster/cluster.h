@@ -181,8 +181,6 @@ struct cl_topic {
 struct cl_extra { /* a topic of the admin's: made, perhaps deleted */
 	char name[16];
 	bool asked, made, leaving, gone;
-	bool resent;            /* its creation was forwarded again, and the other copy may arrive after the deletion */
-	int64_t resent_us;      /* when the broker does that */
 	struct rk_uuid gone_id; /* a mirror may create another topic with the name */
 };
 
@@ -319,6 +317,7 @@ struct cl_deleter { /* cl_delete.c */
 	uint64_t promised;    /* by these: whoever was electable then; 1 << id */
 	int32_t epoch;        /* of the leader that acknowledged it */
 	int32_t newest_epoch; /* in which any node has led */
+	bool forced;          /* the operator has requested an unclean election */
 	uint32_t deletions;
 	int64_t told_us;      /* the last answer about where it begins */
 };

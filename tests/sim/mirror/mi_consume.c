@@ -19,35 +19,6 @@ check_gap(const struct mi_log *l, const struct cl_ask *a, const struct mi_batch 
 			mi_fail(l, "silent gap: node %d does not serve the batch at offset %" PRId64, a->node + 1, missing->base);
 }
 
-struct marker_search {
-	int64_t producer, end;
-	enum mi_outcome outcome;
-};
-
-static bool
-find_marker(void *arg, const struct cl_batch *b)
-{
-	struct marker_search *s = arg;
-
-	if (b->base >= s->end)
-		return false;
-	if (b->control && b->producer == s->producer)
-		s->outcome = mi_marker_type(b->at);
-	return s->outcome == MI_OPEN;
-}
-
-/* A producer snapshot lists only open transactions. A replica that has loaded one therefore also honors the markers
- * above its high watermark. It loads one when it restarts, and when it truncates. */
-static enum mi_outcome
-uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_batch *b)
-{
-	struct marker_search s = { kp_batch_producer(b->bytes), l->snapshot_end[n->id - 1], MI_OPEN };
-
-	if (n->lives > 1 || l->may_truncate || l->has_truncated[n->id - 1])
-		(void)cl_look(n, l->part, b->end, false, find_marker, &s);
-	return s.outcome;
-}
-
 /* A broker learns of a mirror's truncation from the metadata, and of an unclean election from its leader. */
 static bool
 knew_truncation(const struct mi_log *l, const struct cl_ask *a)
@@ -73,8 +44,6 @@ check_batch(struct mi_log *l, const struct cl_ask *a, const uint8_t *bytes, bool
 	check_gap(l, a, b->parent);
 	if (exact && (a->op & READ_COMMITTED) && b->write != NULL && kp_batch_count(bytes) > 0) {
 		enum mi_outcome outcome = mi_outcome(l, b);
-		if (outcome == MI_OPEN)
-			outcome = uncommitted_outcome(l, &l->site->cl->node[a->node], b);
 		if (outcome != (visible ? MI_COMMITTED : MI_ABORTED))
 			mi_fail(l, "read_committed at node %d %s offset %" PRId64 ", which is %s", a->node + 1,
 			    visible ? "shows" : "hides", b->base, outcome == MI_OPEN ? "undecided" : visible ? "aborted" : "committed");

@@ -120,12 +120,6 @@ observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	l->led_by[n->id - 1] = p->leads && !core_truncating(p); /* such a leader serves nobody */
 	l->epoch_at[n->id - 1] = p->leader_epoch;
 	l->read_only_at[n->id - 1] = core_read_only(p);
-	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */
-		l->snapshot_end[n->id - 1] = rk_max(l->snapshot_end[n->id - 1], st_producers_tracked_from(p->log->hot->producers));
-	if (p->log != NULL) {
-		l->has_truncated[n->id - 1] |= st_log_end(p->log) < l->replica_end[n->id - 1];
-		l->replica_end[n->id - 1] = st_log_end(p->log);
-	}
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));
 	if (p->leads && !core_truncating(p) && p->leader_epoch >= l->epoch)
@@ -184,13 +178,4 @@ mi_read_only_at(const struct mi_log *l, const struct cl_node *n)
 	(void)meta_mirror_topic(&v, l->part->topic->id, &topic);
 	meta_view_end(&v);
 	return meta_mirror_read_only(topic.state);
-}
-
-bool
-mi_is_former_leader(const struct mi_log *l, const struct cl_node *n)
-{
-	if (n->state == CL_DOWN || n->node->core == NULL || l->count == 0)
-		return false;
-	const struct core_partition *p = core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
-	return p != NULL && p->leads && p->leader_epoch < kp_batch_epoch(l->path[l->count - 1]->bytes);
 }

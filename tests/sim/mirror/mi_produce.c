@@ -184,7 +184,7 @@ produced(struct cl_ask *a, const void *res)
 		cl_metadata(&p->client);
 	}
 	/* A transactional producer can be fenced by its timeout. */
-	bool expected = err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && (l->unclean || p->to_former_leader);
+	bool expected = err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && l->unclean;
 	if (is_fatal(err) && !p->transactional && !expected)
 		mi_fail(l, "the next batch of idempotent producer %" PRId64 " is refused: %s", p->id, rk_err_name(err));
 	if (is_fatal(err))
@@ -209,7 +209,6 @@ send_write(struct mi_producer *p)
 		return;
 	}
 	w->too_early = w->too_early && mi_read_only_at(w->log, &p->site->cl->node[node]);
-	p->to_former_leader = mi_is_former_leader(w->log, &p->site->cl->node[node]);
 	if (!p->transactional)
 		cl_load_on_produce(p->site->cl);
 	cl_ask(&p->client, node, KP_PRODUCE, 12, &q, MI_TIMEOUT, produced, p);

@@ -90,9 +90,6 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	bool led_by[CL_NODES], read_only_at[CL_NODES]; /* in the node's previous round */
 	int32_t epoch_at[CL_NODES];         /* the leader epoch in its metadata then */
 	bool unsynced;                      /* the latest leader has unsynced batches below high */
-	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
-	int64_t replica_end[CL_NODES];  /* as last seen */
-	bool has_truncated[CL_NODES];
 	bool filled;            /* it has held a batch, and has not started over since */
 	bool unclean;           /* an unclean election was requested */
 	uint32_t unclean_leaders; /* one bit for each node ID that was elected uncleanly, until another one leads */
@@ -119,7 +116,6 @@ struct mi_producer {
 	bool eager;   /* it also writes while its site is a mirror, and retries until the stop */
 	bool late;    /* it requests its ID only when its site is active */
 	bool ending;  /* EndTxn was sent */
-	bool to_former_leader; /* the latest Produce went there */
 	int64_t id, pace_us;
 	int16_t epoch;
 	uint32_t acked;      /* batches, since the latest stop */
@@ -316,8 +312,6 @@ void mi_compare(const struct mi_log *, const struct mi_batch *, const uint8_t *c
 /* mi_observe.c */
 void mi_observe(struct cl_node *);
 bool mi_read_only_at(const struct mi_log *, const struct cl_node *);
-/* It still leads, although a later leader has committed records. */
-bool mi_is_former_leader(const struct mi_log *, const struct cl_node *);
 
 /* mi_produce.c, mi_consume.c, mi_group.c */
 void mi_producers_start(struct mi_site *);

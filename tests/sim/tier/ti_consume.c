@@ -41,10 +41,6 @@ check_visibility(const struct ti_reader *r, const struct ti_batch *b, bool visib
 {
 	enum ti_outcome outcome = ti_outcome(b);
 
-	/* A producer snapshot does not say which markers are uncommitted, so a restarted node follows all that it has. The
-	 * coordinator's decision is final by then. */
-	if (outcome == TI_OPEN && b->marker != NULL && b->marker->appended_us < ti.process[r->node - 1].started_us)
-		outcome = ti_marker_outcome(b->marker);
 	if (outcome != (visible ? TI_COMMITTED : TI_ABORTED))
 		ti_fail(r->log, "read_committed at node %d %s offset %" PRId64 ", which is %s", r->node, visible ? "shows" : "hides",
 		    b->base, outcome == TI_OPEN ? "undecided" : visible ? "aborted" : "committed");
@@ -129,21 +125,13 @@ check_lookup(const struct ti_reader *r, const struct kp_list_offsets_res_topics_
 	struct ti_log *l = r->log;
 	int64_t start = ti_required_start(l), wanted = r->timestamp == MAX_TIMESTAMP ? p->timestamp : r->timestamp;
 
-	/* As in Kafka, there is no result if the largest timestamp is above the high watermark. */
-	const struct core_partition *leader = ti_replica(l, r->node);
-	bool all_committed = leader != NULL && leader->leads && leader->log != NULL && st_log_end(leader->log) == r->high;
-	if (r->timestamp == MAX_TIMESTAMP && p->offset < 0 && !all_committed)
-		return;
-	for (uint32_t i = 0; i < l->count; i++) /* a damaged record may claim a neighbour's offset */
-		if (l->path[i]->damaged && kp_batch_max_ms(l->path[i]->bytes) == p->timestamp && p->timestamp >= wanted)
-			return;
 	for (uint32_t i = 0; i < l->count && l->path[i]->end <= r->end; i++) {
 		const struct ti_batch *b = l->path[i];
 		int64_t ms = kp_batch_max_ms(b->bytes);
 		bool better = p->offset < 0 || b->base < p->offset ? ms >= wanted : r->timestamp == MAX_TIMESTAMP && ms > wanted;
 		int64_t end = i + 1 < l->count ? l->path[i + 1]->base : b->end; /* an election may have dropped its tail */
 		bool wrong = b->base <= p->offset && p->offset < end && (ms != p->timestamp || ms < wanted);
-		if (!b->damaged && (wrong || (better && b->base >= start)))
+		if (wrong || (better && b->base >= start))
 			ti_fail(l, "leader %d finds timestamp %" PRId64 " at offset %" PRId64 " (%" PRId64 "), but offset %" PRId64
 			    " has %" PRId64, r->node, r->timestamp, p->offset, p->timestamp, b->base, ms);
 	}
@@ -169,7 +157,6 @@ look_up(struct ti_reader *r)
 {
 	int64_t ms = kp_batch_max_ms(r->log->path[ti_below(r->log->count)]->bytes);
 
-	r->high = r->log->high[r->node - 1];
 	r->timestamp = ti_percent(25) ? MAX_TIMESTAMP : ms + ti_below(2);
 	struct kp_list_offsets_req_topics_partitions p[] = { { r->log->part->index, r->epoch, .timestamp = r->timestamp },
 		{ r->log->part->index ^ 1, -1, .timestamp = r->timestamp } }; /* it only competes with the first */

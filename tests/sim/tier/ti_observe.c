@@ -256,7 +256,7 @@ observe_retention(struct ti_topic *t, const struct cl_node *n, int64_t retention
 static void
 observe_restart(const struct cl_node *n)
 {
-	ti.process[n->id - 1] = (struct ti_process){ n->lives, ti.cl->sim->now_us };
+	ti.life[n->id - 1] = n->lives;
 	ti_each_log(l)
 		if (l->branch_leader == n->id && l->leader == n->id) {
 			l->branch_leader = 0;
@@ -276,7 +276,7 @@ observe_winner(struct ti_log *l, const struct core_partition *p)
 void
 ti_observe(struct cl_node *n)
 {
-	if (ti.process[n->id - 1].life != n->lives)
+	if (ti.life[n->id - 1] != n->lives)
 		observe_restart(n);
 	if (n->controller && ti.plan.unclean && !ti.dropping)
 		observe_elections(n);

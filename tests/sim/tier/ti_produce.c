@@ -131,7 +131,7 @@ on_produced(struct cl_ask *a, const void *res)
 	}
 	cl_metadata(&p->client);
 	/* A transactional producer can be fenced by its timeout. */
-	bool expected = err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && (p->log->unclean_epoch > 0 || p->to_former_leader);
+	bool expected = err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && p->log->unclean_epoch > 0;
 	if (is_fatal(err) && !p->transactional && !expected)
 		ti_fail(p->log, "node %d refuses the next batch of producer %" PRId64 ": %s", a->node + 1, p->id, rk_err_name(err));
 	if (is_fatal(err))
@@ -150,8 +150,6 @@ send_batch(struct ti_producer *p)
 	struct kp_produce_req q = { .transactional_id = p->transactional ? rk_str_of(p->name) : RK_STR_NULL, .acks = -1,
 		.timeout_ms = 2000, .topic_data = { &topic, 1 } };
 
-	const struct core_partition *replica = node < 0 ? NULL : ti_replica(p->log, node + 1);
-	p->to_former_leader = replica != NULL && replica->leads && replica->leader_epoch < p->log->written_epoch;
 	if (node >= 0 && !p->transactional)
 		cl_load_on_produce(ti.cl);
 	if (node < 0)

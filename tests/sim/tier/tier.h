@@ -126,7 +126,6 @@ struct ti_producer {
 	struct cl_client client;
 	char name[8];
 	bool transactional, in_transaction, ending, commits;
-	bool to_former_leader; /* its latest request went to a leader whose successor has appended records */
 	int64_t id, pace_us;
 	int16_t epoch;
 	int32_t coordinator; /* a node's index; -1: unknown */
@@ -140,7 +139,6 @@ struct ti_reader { /* it has one request in flight */
 	int32_t node, epoch; /* an ID; the leader epoch in the request */
 	int64_t position, timestamp;
 	int64_t end;         /* of the committed log when the request was sent */
-	int64_t high;        /* the leader's high watermark at that time */
 	int32_t last_epoch;  /* of the replica's log at that time */
 	bool committed, final;
 	enum rk_err err;
@@ -160,10 +158,7 @@ struct ti {
 	struct ti_producer producer[TI_PRODUCERS];
 	struct ti_reader reader[TI_READERS];
 	struct cl_client operator;
-	struct ti_process {
-		uint32_t life;
-		int64_t started_us;
-	} process[CL_NODES];
+	uint32_t life[CL_NODES];   /* as last observed */
 	int64_t controller_offset; /* up to which its elections were seen */
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
 	int64_t discarded_ms;      /* the latest DELETE of offsets that are still in the log; 0: there was none */
