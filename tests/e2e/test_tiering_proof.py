@@ -276,6 +276,41 @@ def test_several_gaps(check):
     check.equal("as the leader, it serves all records", site.read("lost"), records(0, 45))
 
 
+@pytest.mark.parametrize("running", [False, True])
+def test_loss_on_the_uploader(check, connect, running):
+    """An only replica has no other to compare its copies with. Its manifest shows what the files should hold."""
+    losses = {"removed": (".log", None), "shortened": (".log", lambda data: data[:len(data) // 2]),
+              "unindexed": (".txnindex", None), "misindexed": (".txnindex", flip(-17))}
+    site, aborts = start_site(lines=["transaction.state.log.min.isr=1"]), {}
+    for topic in *losses, "intact":
+        assert site.create(topic, 1, 1, **{**TIERED, "remote.log.copy.disable": "true", "local.retention.bytes": -2}) == 0
+        assert site.in_sync([topic], 1)
+        with connect(site[1], timeout=60) as c:
+            open_transaction(c, topic, b"u" * 100)()
+            assert until(lambda: c.end(topic) == 2)
+        site.fill(topic, 2, 35)
+    site.term()
+    if running:
+        assert site.start() and site.in_sync(list(losses), 1)
+    for topic, (name, change) in losses.items():
+        folder = Path(site[1].data, f"{topic}-0")
+        path = sorted(folder.glob("*.log"))[1] if name == ".log" else next(folder.glob("*.txnindex"))
+        aborts[topic] = next(folder.glob("*.txnindex")).read_bytes()
+        path.write_bytes(change(path.read_bytes())) if change else path.unlink()
+    if not running:
+        assert site.start()
+    for topic in *losses, "intact":
+        configure(site, topic, "remote.log.copy.disable=false local.retention.bytes=1")
+    assert until(lambda: offset(site, "intact", LOCAL) >= 30, 30)
+    for topic, (name, _) in losses.items():
+        assert until(lambda: f"{topic}-0 is incomplete" in site[1].words() or stored_objects(topic, "indexes"), 30)
+        if name == ".log":
+            assert until(lambda: f"{topic}-0 is incomplete" in site[1].words(), 30)
+            check(f"{topic}: no copy passes the loss", len(list(store.glob(f"p/{topic}-*/0/*.rsm-manifest"))) <= 1)
+        else:
+            check(f"{topic}: no copy lacks the abort", all(aborts[topic] in p.read_bytes() for p in stored_objects(topic, "indexes")))
+
+
 def test_aborts(check, connect):
     """Kafka's transaction index has no checksum. Its entry ends with the first, the last and the last stable offset."""
     site = start_site(lines=["transaction.state.log.min.isr=1"])

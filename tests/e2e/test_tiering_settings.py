@@ -5,16 +5,17 @@ from pathlib import Path
 
 import pytest
 
+from cluster import sh
 from raw import batch, record
 from tiered_site import METADATA, TIERED, records
-from tiering_lib import OTHER_ID, Second, configure, eventually, fill, offset, says, start_site, tool
+from tiering_lib import OTHER_ID, Second, configure, eventually, fill, logs, offset, says, start_site, tool
 from tiers import BROKER, EARLIEST, LATEST, LOCAL
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
 PROMPT = "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0", "log.cleaner.backoff.ms=100"
 STORE, NO_STORE = "remote.log.storage.system.enable=true", "remote.log.storage.system.enable=false"
-NOT_LEADER = 6
+NOT_LEADER, STORAGE_ERROR = 6, 56
 
 
 def restart(site, node, *lines):
@@ -103,6 +104,28 @@ def test_lost_log_without_store(check):
         check.equal("no record reuses offset 0", c.produce("t", batch([b"x"]))[0], NOT_LEADER)
     says(check, "the doctor names the cause", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "no remote storage")
     restart(site, site[1], STORE)
+    eventually(check, "the log continues from the store", lambda: offset(site, "t", LATEST), 20)
+
+
+def test_lost_segments_without_store(check):
+    """The folder keeps a log start above 0, so it looks like a log whose records have expired."""
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    with site.leader("t") as c:
+        assert c.delete_records("t", {0: 5})[0] == (0, 5)
+    site.term()
+    for path in Path(site[1].data, "t-0").glob("0*"):
+        path.unlink()
+    site[1].configure(NO_STORE)
+    assert site[1].start(60)
+    logs(check, "the broker names the loss", site, "t-0 is incomplete")
+    with site[1].conn() as c:
+        check("no record reuses an offset", c.produce("t", batch([b"x"]))[0] in (NOT_LEADER, STORAGE_ERROR))
+    site.term()
+    site[1].configure(STORE)
+    sh(*site[1].command("storage", "accept-log-loss", "-c", site[1].properties))
+    assert site.start() and site.in_sync(["t", METADATA], 1)
     eventually(check, "the log continues from the store", lambda: offset(site, "t", LATEST), 20)
 
 
