@@ -160,8 +160,8 @@ first_reliable_epoch(const struct tier_chain_key *key, const struct st_history *
 	return first;
 }
 
-/* The result deletes records, so it is 0 if the epochs may be lost or outdated: they must cover these records, and no
- * segment may contradict them. */
+/* An uploader in this log's history has deleted these records, whatever other histories the store has. The result
+ * deletes records, so it is 0 if an imported log lacks their epochs, or has outdated ones. */
 static int64_t
 uploaders_start(const struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
 {
@@ -169,16 +169,8 @@ uploaders_start(const struct tier_chain *c, const struct st_history *h, const st
 
 	for (uint32_t i = 0; i < c->count; i++)
 		start = rk_max(start, rk_min(c->link[i].segment->log_start, c->link[i].to));
-	int32_t epoch = start > c->key.start ? st_epochs_at(epochs, start - 1) : -1;
-	if (epoch < 0 || first_reliable_epoch(&c->key, h, epochs) != 0)
-		return 0;
-	rk_list_each(&h->entries, m) {
-		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		int32_t other = st_epochs_at(&s->epochs, start - 1);
-		if (other > epoch || (other >= 0 && other != epoch && s->end >= start))
-			return 0;
-	}
-	return start;
+	bool known = start > c->key.start && st_epochs_at(epochs, start - 1) >= 0;
+	return known && first_reliable_epoch(&c->key, h, epochs) == 0 ? start : 0;
 }
 
 void
@@ -219,8 +211,6 @@ tier_chain(struct tier_replica *r)
 		tier_avoid_suspects(r, epochs);
 		r->chain.key = key;
 	}
-	if (r->chain.uploaders_start > 0 && tier_metadata_lost(r)) /* a contradicting segment may be missing */
-		r->chain.uploaders_start = 0;
 	return &r->chain;
 }
 

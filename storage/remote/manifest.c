@@ -28,7 +28,7 @@ write_description(struct rk_out *out, const struct st_manifest *m, const struct 
 	    m->contiguous ? "true" : "false");
 	for (int i = 0; i < ST_INDEXES; i++)
 		rk_out_print(out, "%s\"%s\":%u", i == 0 ? "" : ",", index_name[i], m->index[i].crc32c);
-	rk_out_print(out, "},\"logVersion\":%u,", m->log_version);
+	rk_out_print(out, "},\"logVersion\":%u,\"logStartOffset\":%" PRId64 ",", m->log_version, s->log_start);
 	for (uint32_t i = 0; i < m->damaged.count; i++) {
 		const struct st_damaged_range *d = &m->damaged.at[i];
 		rk_out_print(out, "%s{\"position\":%u,\"size\":%u,\"first\":%u,\"end\":%u,\"crc\":%u}%s,",
@@ -144,6 +144,7 @@ read_description(const struct rk_json *d, const struct st_manifest *m, struct rk
 	s->max_ms = number(d, "maxTimestampMs", INT64_MIN, INT64_MAX, &ok);
 	s->event_ms = number(d, "eventTimestampMs", INT64_MIN, INT64_MAX, &ok);
 	s->broker = (int32_t)number(d, "brokerId", INT32_MIN, INT32_MAX, &ok);
+	s->log_start = number(rk_json_get(d, "rookery"), "logStartOffset", 0, s->end - 1, &(bool){ true }); /* optional */
 	return ok && rk_uuid_parse(rk_json_text(id, "id"), &s->id)
 	    && rk_uuid_parse(rk_json_text(owner, "topicId"), &s->partition.topic_id)
 	    && read_epochs(rk_json_get(d, "segmentLeaderEpochs"), a, s) && st_remote_name_valid(s->partition.topic)

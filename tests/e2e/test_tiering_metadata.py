@@ -156,6 +156,26 @@ def test_only_the_descriptor_shows_a_deletion(check):
     check.equal("and the others are served", site.read("t"), records(20, 45))
 
 
+def test_only_a_later_segment_shows_a_deletion(check):
+    """That segment may lack the aborts of earlier records, so these must not return with it."""
+    site, folder = start_with_early_metadata()
+    restart(site, lambda: shutil.copytree(site[1].data, "before"))
+    with site.leader("t") as c:
+        assert c.delete_records("t", {0: 5})[0] == (0, 5)
+    fill(site, "t", 45, 65)
+
+    def forget():
+        for name in "log-start-offset-checkpoint", "t-0/leader-epoch-checkpoint":
+            shutil.copy(Path("before", name), Path(site[1].data, name))
+        site[1].remove_manifest()
+        roll_back(site[1], folder)
+        next(store.glob("p/rookery/*/0.json")).unlink()
+    restart(site, forget)
+    assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
+    eventually(check, "the log start is the uploader's", lambda: offset(site, "t", EARLIEST), 5)
+    check.equal("and the rest is served", site.read("t"), records(5, 65))
+
+
 def test_log_start_without_a_checkpoint(check):
     """As Kafka leaves a log whose tiering was enabled after a deletion. A segment that rookery copies would record the start."""
     site = start_site()

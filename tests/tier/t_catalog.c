@@ -322,13 +322,10 @@ START_TEST(the_uploaders_log_start_counts_only_in_its_lineage)
 	ck_assert_int_eq(readable_start(25, EPOCHS({ 2, 20, 0 })), 0); /* epoch 0 is only a guess */
 	ck_assert_uint_eq(chain.count, 1);
 	(void)copied(10, 18, EPOCHS({ 0, 10, 0 }, { 1, 12, 0 }));
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 1, 18, 0 })), 0); /* outdated checkpoints */
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 2, 18, 0 })), 0);
-	s.id.id[0]++;
-	s.epochs = EPOCHS({ 3, 14, 0 });
-	record(s, ST_COPY_STARTED, 1, false);
-	record(s, ST_COPY_FINISHED, 1, false);
-	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 3, 10, 0 }, { 4, 20, 0 })), 0); /* before a truncation */
+	(void)chain_of(0, 18, 25, EPOCHS({ 0, 0, 0 }, { 1, 18, 0 })); /* from an imported checkpoint that is outdated */
+	ck_assert_int_eq(chain.uploaders_start, 0);
+	/* An unclean election has dropped that segment's epoch 1. */
+	ck_assert_int_eq(readable_start(25, EPOCHS({ 0, 0, 0 }, { 2, 18, 0 })), 14);
 }
 END_TEST
 
