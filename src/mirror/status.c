@@ -133,8 +133,7 @@ estimate_behind_ms(struct mirror_partition *p)
 	const struct core_topic *t = p->at->topic;
 	int64_t now_ms = rk_now(p->mirror->set->env);
 
-	if ((t->conf->cleanup_policy & CONF_COMPACT) == 0 || t->mirror->lagged || p->accept_holes || p->at->log == NULL
-	    || core_start(p->at) == core_end(p->at))
+	if (t->mirror->lagged || p->accept_holes || p->at->log == NULL || core_start(p->at) == core_end(p->at))
 		return -1;
 	if (p->complete_ms == 0) {
 		p->inherited_ms = inherited_ms(p, 0); /* this goes back into the note, so a margin would count twice */

@@ -1,4 +1,5 @@
 """What the source changes while a mirror is paused or stopped costs no records."""
+import os
 import re
 import struct
 import time
@@ -142,6 +143,24 @@ def test_outage_with_renewed_files(east, west, scratch, check):
         segment.touch()  # as when recovery cuts a torn tail
     restart(west)
     becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
+
+
+@pytest.mark.parametrize("window", ["policy", "fail-back"])
+def test_outage_before_the_first_sync(east, west, check, window):
+    """No sync of the topic has seen it compacted, and the files have no useful dates."""
+    create(east, "a", {**COMPACT, "cleanup.policy": "delete" if window == "policy" else "compact", "delete.retention.ms": "3000"}, 1)
+    sync_often(west, 3600000), start(east, west, "a")
+    source, copy = (west, east) if window == "fail-back" else (east, west)
+    if window == "fail-back":
+        act(west, "--stop", "--planned", "--topics", "a")
+    assert copy.term() == [0]
+    configure(source, "a", "cleanup.policy=compact"), compact(source, "a"), time.sleep(3)
+    for segment in Path(copy[1].data).glob("a-0/*.log"):
+        os.utime(segment, (time.time() + 600,) * 2)  # recovery renews the date, however long the restart takes
+    restart(copy)
+    if window == "fail-back":
+        copy.mirrors("--mirror", "m", "--start", "--topics", "a", "--fail-back", "--accept-loss")
+    becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in copy.mirrors("--describe").out, True)
 
 
 def test_outage_shorter_than_two_syncs(east, west, scratch, check):

@@ -294,9 +294,9 @@ START_TEST(states_are_removed_with_the_topic_or_the_mirror)
 	meta_delete_topics(&t_plan, 5, &(struct kp_delete_topics_req){ .topic_names = { &name, 1 }, .timeout_ms = 1 }, &r);
 	meta_plan_add(&t_plan, KP_REMOVE_TOPIC_RECORD, &(struct kp_remove_topic_record){ t.id });
 	ck_assert(!meta_mirror_topic(&t_plan.view, t.id, &t));
-	ck_assert_uint_eq(st_count(t_plan.view.txn, META_QUOTA), 4);
+	ck_assert_uint_eq(st_count(t_plan.view.txn, META_QUOTA), 6);
 	meta_activate(&t_plan);
-	ck_assert_uint_eq(st_count(t_plan.view.txn, META_QUOTA), 2);
+	ck_assert_uint_eq(st_count(t_plan.view.txn, META_QUOTA), 3);
 	t_commit();
 	unchanged(POLICY_VIOLATION, t_act(KP_MIRROR_DELETE, NULL));
 	expect(OK, t_act(KP_MIRROR_PAUSE, ".*"));

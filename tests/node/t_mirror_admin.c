@@ -196,6 +196,10 @@ START_TEST(only_mirror_topics_describe_their_origin)
 	act(cluster_controller(), KP_MIRROR_STOP);
 	res = cluster_ask(1, KP_DESCRIBE_CONFIGS, 4, &q);
 	ck_assert_str_eq(mirror_entries(&res->results.at[3]), "mirror.boundary.epoch=1100 ");
+	/* No coordinator has noted a lag, so this date is from the topic's creation. */
+	key = rk_lit("mirror.copied.timestamp");
+	res = cluster_ask(1, KP_DESCRIBE_CONFIGS, 4, &q);
+	ck_assert_ptr_nonnull(strstr(mirror_entries(&res->results.at[3]), "mirror.copied.timestamp=1"));
 }
 END_TEST
 

@@ -11,7 +11,7 @@
 #include "src/core/replication/mirror.h"
 #include "src/meta/configs.h"
 #include "src/meta/min_isr.h"
-#include "src/meta/mirror.h"
+#include "src/meta/mirror/behind.h"
 #include "src/meta/snapshot/periods.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/policy/family.h"
@@ -179,6 +179,8 @@ describe_mirror(struct api_call *c, const struct kp_describe_configs_req *q, con
 	if (!meta_mirror_topic(&c->view, id, &t))
 		return;
 	struct rk_str mirror = rk_str_of(t.mirror);
+	int64_t copied_ms = t.state != META_MIRROR_STOPPED ? 0
+	    : meta_mirror_behind_note(&c->view, &t, META_MIRROR_WHOLE_TOPIC);
 	const struct {
 		const char *name, *doc;
 		int8_t type;
@@ -188,6 +190,8 @@ describe_mirror(struct api_call *c, const struct kp_describe_configs_req *q, con
 		    t.state == META_MIRROR_STOPPED ? rk_arena_print(&c->arena, "%d", t.boundary_epoch) : RK_STR_NULL },
 		{ "mirror.configs.unconfirmed", "Retention and compaction are suspended after a failover.", CONF_STRING,
 		    t.unconfirmed ? rk_lit("true") : RK_STR_NULL },
+		{ "mirror.copied.timestamp", "The topic was still a mirror at this time.", CONF_LONG,
+		    copied_ms > 0 ? rk_arena_print(&c->arena, "%" PRId64, copied_ms) : RK_STR_NULL },
 		{ "mirror.name", "The mirror that this topic belongs to.", CONF_STRING, mirror },
 		{ "mirror.source.cluster.id", "The ID of the source cluster.", CONF_STRING,
 		    meta_mirror_setting(&c->view, mirror, "source.cluster.id") },

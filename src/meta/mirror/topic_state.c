@@ -1,5 +1,6 @@
 /* topic_state.c - reads and writes the mirror state of topics. store.h describes the records. */
 #include "base/formats/escape.h"
+#include "src/meta/mirror/behind.h"
 #include "src/meta/mirror/store.h"
 
 #define QUOTA_KEY "controller_mutation_rate"
@@ -273,6 +274,9 @@ meta_mirror_plan_cleanup(struct meta_plan *p)
 	struct meta_mirror_topic t;
 
 	for (struct rk_uuid id = { { 0 } }; next_id(&p->view, &id);)
-		if (!meta_mirror_topic(&p->view, id, &t))
+		if (!meta_mirror_topic(&p->view, id, &t)) {
+			t = read_rows(&p->view, id);
+			meta_mirror_plan_drop_behind(p, &t);
 			meta_mirror_plan_forget(p, id);
+		}
 }

@@ -2,6 +2,7 @@
  *
  * A request can arrive late or twice. So each operation checks the topic's current state, and succeeds without records
  * if its result already holds. */
+#include "base/formats/clock.h"
 #include "base/formats/escape.h"
 #include "base/logging/rare.h"
 #include "base/set.h"
@@ -128,6 +129,16 @@ new_state(const struct update *u, enum meta_mirror_state state)
 	return t;
 }
 
+/* Empty logs have missed no tombstone so far. */
+static void
+note_no_lag(struct update *u)
+{
+	int64_t wall_ms = rk_wall(u->p->env);
+
+	meta_mirror_plan_behind_since(u->p, &u->state, META_MIRROR_WHOLE_TOPIC,
+	    rk_max(wall_ms - rk_clock_skew_ms(u->p->env, wall_ms), 1));
+}
+
 /* --- new topics, partitions and configs */
 
 static enum rk_err
@@ -211,6 +222,7 @@ add_topic(struct update *u, const struct layout *l)
 		meta_plan_config(p, &(struct kp_config_record){ .resource_type = META_OF_TOPIC, .resource_name = u->topic.name,
 		    .name = pair[i].name, .value = pair[i].value });
 	add_partitions(u, l);
+	note_no_lag(u);
 	meta_mirror_plan_copied_defaults(p, &u->state, (uint8_t)u->item->copied_defaults);
 	meta_mirror_plan_undelete(p, u->q->mirror, u->topic.name);
 	meta_plan_group_end(p);
@@ -364,6 +376,7 @@ confirm(struct update *u)
 			    x->partition_index);
 	}
 	u->state.state = META_MIRROR_MIRRORING;
+	note_no_lag(u);
 	meta_mirror_plan_state(u->p, &u->state);
 	return RK_OK;
 }
@@ -447,6 +460,7 @@ fail_back(struct update *u)
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
 	meta_mirror_plan_drop_behind(u->p, &u->state);
+	meta_mirror_plan_behind_since(u->p, &to, META_MIRROR_WHOLE_TOPIC, rk_max(u->item->behind_since_ms, 0));
 	meta_mirror_plan_stale_groups(u->p, &u->state, NULL, 0);
 	meta_mirror_plan_stale_fail_back(u->p, &to, boundary);
 	meta_mirror_plan_switch_epoch(u->p, &to, highest + 1);

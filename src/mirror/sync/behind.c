@@ -1,9 +1,10 @@
-/* behind.c - has the controller note since when a compacted topic is behind (src/meta/mirror/behind.h).
+/* behind.c - has the controller note since when a topic is behind (src/meta/mirror/behind.h).
  *
- * A log does not show that: a slow mirror appends all the time, and the timestamps are the producers'.
- * Partitions with an ordinary lag share one note. One that has failed, is far behind or has no exact report gets
+ * A log does not show that: a slow mirror appends all the time, the timestamps are the producers', and recovery renews
+ * the files' dates. Every topic has a note, because its source can begin to compact at any time.
+ * Partitions with an ordinary lag share one. A partition that is far behind, or has had no exact report for long, gets
  * its own until it has caught up, so that the others do not inherit its lag. Without a lag, the shared note has a
- * recent date. After an outage of this cluster nothing else has one, because recovery and copying renew the files'. */
+ * recent date. */
 #include "src/meta/mirror/behind.h"
 #include "base/formats/clock.h"
 #include "src/mirror/sync/round.h"
@@ -31,12 +32,6 @@ change_note(struct sync_round *r, const struct sync_topic *t, int32_t partition,
 		SYNC_ADD(r, SYNC_LAST(q->topics).partitions)->partition_index = partition;
 }
 
-static bool
-is_compacted(const struct core_topic *local, const struct sync_topic *t)
-{
-	return ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0;
-}
-
 /* The config may be excluded from copying. */
 static int64_t
 shorter_retention_ms(const struct core_topic *local, const struct sync_topic *t)
@@ -44,14 +39,6 @@ shorter_retention_ms(const struct core_topic *local, const struct sync_topic *t)
 	int64_t ms = local->conf->delete_retention_ms;
 
 	return t->has_configs && t->source_tombstones_ms >= 0 ? rk_min(ms, t->source_tombstones_ms) : ms;
-}
-
-/* An older date makes the next leader assume more lag, which is safe. */
-static int64_t
-note_without_lag(int64_t retention_ms, int64_t noted_ms, int64_t date_ms)
-{
-	return noted_ms > 0 && noted_ms <= date_ms && date_ms - noted_ms < retention_ms / RENEWALS_PER_RETENTION
-	    ? noted_ms : date_ms;
 }
 
 static void
@@ -64,6 +51,8 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 
 	if (local == NULL)
 		return;
+	/* An older date makes the next leader assume more lag, which is safe. */
+	int64_t recent_ms = date_ms - shorter_retention_ms(local, t) / RENEWALS_PER_RETENTION;
 	for (int32_t i = 0; i < t->local_partitions; i++) {
 		const struct sync_partition *p = &t->partitions.at[i];
 		int64_t own_ms = meta_mirror_behind_note(&r->view, &t->state, i);
@@ -74,7 +63,8 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 			since_ms = rk_max(rk_min(date_ms - p->behind_ms, latest_ms), 1);
 		else if (p->compared && p->behind_ms >= 0)
 			since_ms = 0;
-		if (own_ms > 0 || !p->compared || p->behind_ms > rk_max(local->conf->delete_retention_ms / 2, PRECISION_MS)) {
+		if (own_ms > 0 || (!p->compared && since_ms <= recent_ms)
+		    || p->behind_ms > rk_max(local->conf->delete_retention_ms / 2, PRECISION_MS)) {
 			change_note(r, t, i, own_ms, since_ms);
 			since_ms = own_ms > 0 ? 0 : shared_ms; /* it needs the shared note until its own is committed */
 		}
@@ -82,22 +72,14 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 			earliest_ms = rk_min(earliest_ms, since_ms);
 	}
 	if (earliest_ms == INT64_MAX)
-		earliest_ms = is_compacted(local, t)
-		    ? note_without_lag(shorter_retention_ms(local, t), shared_ms, date_ms) : 0;
+		earliest_ms = shared_ms > rk_max(recent_ms, 0) && shared_ms <= date_ms ? shared_ms : date_ms;
 	change_note(r, t, META_MIRROR_WHOLE_TOPIC, shared_ms, earliest_ms);
 }
 
 static bool
-is_tracked(const struct sync_round *r, const struct sync_topic *t)
+is_tracked(const struct sync_topic *t)
 {
-	const struct core_topic *local = t->ours ? core_topic_of(r->node->core, t->id) : NULL;
-
-	if (local == NULL || !meta_mirror_read_only(t->state.state) || t->state.lagged)
-		return false;
-	bool tracked = is_compacted(local, t);
-	for (int32_t i = META_MIRROR_WHOLE_TOPIC; !tracked && i < t->local_partitions; i++)
-		tracked = meta_mirror_behind_note(&r->view, &t->state, i) > 0;
-	return tracked;
+	return t->ours && meta_mirror_read_only(t->state.state) && !t->state.lagged;
 }
 
 /* The source may be unreachable, so the local partitions replace its own. No later step of the round needs those. */
@@ -105,7 +87,7 @@ void
 mirror_sync_note_behind(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
-		if (r->pass == 0 && (t->wanted = is_tracked(r, t))) {
+		if (r->pass == 0 && (t->wanted = is_tracked(t))) {
 			t->unsynced |= !mirror_sync_same_source(t); /* which depends on the source's partitions */
 			t->partitions.at = mirror_sync_alloc(r, (size_t)t->local_partitions * sizeof *t->partitions.at);
 			t->partitions.len = t->local_partitions;

@@ -34,6 +34,8 @@ take_origin(struct sync_round *r, struct sync_topic *t, const entry *e)
 			o->topic_id = (struct rk_uuid){ 0 };
 	} else if (rk_str_is(e->name, "mirror.boundary.epoch") && rk_str_int(e->value, &number)) {
 		o->boundary_epoch = number < 0 || number > INT32_MAX ? 0 : (int32_t)number;
+	} else if (rk_str_is(e->name, "mirror.copied.timestamp") && rk_str_int(e->value, &number)) {
+		o->copied_ms = number;
 	}
 }
 

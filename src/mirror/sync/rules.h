@@ -31,6 +31,7 @@ struct sync_origin {
 	struct rk_str cluster_id;
 	struct rk_uuid topic_id;
 	int32_t boundary_epoch;
+	int64_t copied_ms; /* all its own records are from after this date; 0: unknown */
 	bool unconfirmed; /* it was stopped with configs that may be outdated */
 };
 /* Why mirroring the source topic into this cluster could loop; NULL: it cannot. */

@@ -150,6 +150,7 @@ add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 	u->partition_count = t->partitions.len;
 	u->source_epoch = t->source_epoch;
 	u->boundary_epoch = t->undoes ? t->state.boundary_epoch : t->origin.boundary_epoch;
+	u->behind_since_ms = t->origin.copied_ms;
 	u->replication_factor = (int16_t)(r->conf->replication_factor > 0 ? r->conf->replication_factor
 	    : rk_min(rk_max(t->source_replicas, r->node->conf->default_replication_factor), brokers));
 	for (int32_t i = 0; u->operation == KP_UPDATE_CONFIRM && i < t->local_partitions; i++)
