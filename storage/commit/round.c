@@ -403,7 +403,7 @@ st_log_settle(struct st_log *l)
 	if (err != RK_OK)
 		return err;
 	st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
-	l->hot->epochs_dirty |= l->hot->epochs.count > 0; /* a crash or damage may have left the file wrong */
+	l->hot->epochs_dirty |= l->end > 0; /* a crash or damage may have left the file wrong */
 	l->hot->settling = true;
 	return RK_OK;
 }

@@ -99,6 +99,9 @@ st_inventory_move(struct st_dir *from, struct st_dir *to, struct st_replica r)
 	e->gaps_end = rk_max(e->gaps_end, was->gaps_end);
 	if (was->tag.number != 0)
 		e->tag = (struct st_tag){was->tag.segment, was->tag.number, 0};
+	st_epochs_copy(&e->epochs, &was->epochs);
+	e->has_epochs = was->has_epochs;
+	e->epochs_changed = true;
 	e->truncating |= was->truncating;
 	e->preallocated |= was->preallocated;
 	for (uint32_t i = 0; i < was->listed.count; i++)

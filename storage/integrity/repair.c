@@ -8,7 +8,7 @@
 #include "storage/integrity/aside.h"
 #include "storage/log/log_in.h"
 
-enum { EPOCH_POS = 12, BATCH_READ_MAX = 128 << 20 };
+enum { BATCH_READ_MAX = 128 << 20 };
 
 static bool
 is_compacted(const struct st_log *l)
@@ -258,7 +258,7 @@ st_log_repair_epoch(struct st_log *l, const struct st_damage *wanted)
 	    || kp_batch_base(batch) < d->first_offset || kp_batch_last(batch) != d->end_offset - 1))
 		err = RK_NOT_FOUND;
 	if (err == RK_OK) {
-		rk_put32(batch + EPOCH_POS, (uint32_t)epoch);
+		kp_batch_set_epoch(batch, epoch);
 		err = st_log_repair(l, wanted, (struct st_patch){ .batches = batch, .len = d->len, .complete = true });
 	}
 	rk_mem_put(batch);

@@ -68,10 +68,14 @@ st_epochs_at(const struct st_epochs *e, int64_t offset)
 	return n == 0 ? -1 : e->at[n - 1].epoch;
 }
 
+/* Of the base offset, and of the fields from the largest timestamp to the record count. A cleaner that keeps all
+ * records changes none of them, although it may change the CRC. */
 uint32_t
 st_epoch_id(const uint8_t *batch)
 {
-	return rk_crc32c(kp_batch_crc(batch), batch, sizeof(int64_t));
+	enum { MAX_MS_POS = 35 };
+
+	return rk_crc32c(rk_crc32c(0, batch, sizeof(int64_t)), batch + MAX_MS_POS, KP_BATCH_HEAD - MAX_MS_POS);
 }
 
 bool

@@ -26,7 +26,7 @@ int32_t st_epochs_last(const struct st_epochs *); /* -1: none */
  * when it was known with that start or an earlier one: nothing changed. */
 bool st_epochs_begin(struct st_epochs *, int32_t epoch, int64_t start);
 int32_t st_epochs_at(const struct st_epochs *, int64_t offset); /* the epoch of an offset; -1: unknown */
-/* The ID of the epoch that begins with this batch: a digest of its offset and CRC. Every replica that has appended the
+/* The ID of the epoch that begins with this batch: a digest of its header. Every replica that has appended the
  * batch derives the same one, whichever software leads. */
 uint32_t st_epoch_id(const uint8_t *batch);
 /* True if the batch's epoch would move the beginning of an epoch that has an ID, and so is known exactly. */

@@ -173,6 +173,7 @@ keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
 
 	rk_assert(e->found && e->log == NULL);
 	st_dir_lower(d, e, -1);
+	e->has_epochs = false;
 	while (e->listed.count > 0)
 		st_account_unlist(d, e, e->listed.count - 1);
 	enum rk_err err = st_manifest_settle(d);

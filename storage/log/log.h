@@ -95,7 +95,7 @@ struct st_appended {
 	uint32_t batches;
 };
 /* Appends whole, checked batches (kp_batch_check has passed) as the leader: sets base offsets and the
- * leader epoch in the bytes, rolls segments, feeds indexes, the epoch checkpoint and the producer table.
+ * leader epoch in the bytes, rolls segments, feeds indexes, the leader epochs and the producer table.
  * The caller has asked st_producers_check first. One write to the page cache per segment touched.
  * RK_NO_SPACE, RK_KAFKA_STORAGE_ERROR: nothing was appended (a partial write is cut off again; when
  * even that fails the log is broken). now_ms is monotonic (segment age, flush.ms). */

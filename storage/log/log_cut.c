@@ -65,7 +65,6 @@ lower(struct st_log *l, int64_t offset)
 	l->cached_end = rk_min(l->cached_end, offset);
 	l->start = rk_min(l->start, offset);
 	st_account_cut(l, offset);
-	cut_epochs(l, offset);
 	st_log_lower_points(l);
 	l->begun = -1;
 	st_log_unsettle(l);
@@ -130,6 +129,7 @@ cut_at(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset, enum rk_err 
 		err = lowered;
 	if (err == RK_OK)
 		err = cut_row(l, at, pos, offset);
+	cut_epochs(l, offset);
 	rk_assert(l->end == offset);
 	return finish(l, err);
 }

@@ -47,7 +47,7 @@ st_log_epoch_id(const struct st_log *l, int32_t epoch)
 {
 	struct kp_tip tip = kp_history_epoch_end(st_epochs_history(&l->entry->epochs, 0, l->end), epoch);
 
-	return tip.epoch == epoch ? tip.id : 0;
+	return l->entry->has_epochs && tip.epoch == epoch ? tip.id : 0;
 }
 
 int32_t

@@ -12,13 +12,16 @@
 enum { STATE_MAX = 256 << 20, SNAPSHOT_NAME = 29 };
 
 /* --- epochs */
-/* Compaction may have changed a batch that has lost records or has a delete horizon. An empty
- * log cannot tell whether the epoch began earlier. */
-static bool
-begins_epoch_intact(const struct st_log *l, const uint8_t *batch)
+/* The epoch may have begun earlier if the log is empty or has a gap here. Compaction changes the header of a batch from
+ * which it removes records. */
+uint32_t
+st_log_id_of_epoch(const struct st_log *l, const uint8_t *batch)
 {
-	return kp_batch_base(batch) == l->end && (l->end == 0 || (l->start < l->end && l->hot->epochs.count > 0))
-	    && kp_batch_count(batch) > kp_batch_last_delta(batch) && (kp_batch_attr(batch) & KP_ATTR_HORIZON) == 0;
+	bool follows = l->end == 0 || (l->start < l->end && l->hot->epochs.count > 0
+	    && (l->hot->seg[st_log_floor(l, l->end)].base < l->end || !st_gaps_allowed(l, l->end)));
+
+	return follows && kp_batch_base(batch) == l->end && kp_batch_count(batch) > kp_batch_last_delta(batch)
+	    ? st_epoch_id(batch) : 0;
 }
 
 /* As in Kafka, a lower epoch replaces the later ones, but only if it is this leader's or their records are deleted. */
@@ -30,7 +33,7 @@ st_log_note_epoch(struct st_log *l, const uint8_t *batch)
 
 	if (epoch < 0 || (epoch <= st_epochs_last(e) && epoch != l->begun && l->start < l->end))
 		return;
-	uint32_t id = begins_epoch_intact(l, batch) ? st_epoch_id(batch) : 0;
+	uint32_t id = epoch > st_epochs_last(e) ? st_log_id_of_epoch(l, batch) : 0;
 	if (!st_epochs_begin(e, epoch, kp_batch_base(batch)))
 		return;
 	e->at[e->count - 1].id = id;

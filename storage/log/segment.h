@@ -82,7 +82,7 @@ rk_must_use enum rk_err st_segment_lookup(struct st_log *, struct st_segment *, 
     int64_t offset, struct st_spot *);
 /* The state of a reader of this segment that expects the offset next. */
 struct st_order st_segment_order(const struct st_log *, const struct st_segment *, int64_t next);
-/* If the checkpoint disagrees with a reader's first batch, notes whether the previous batch shares its epoch. The scrub
+/* If the manifest disagrees with a reader's first batch, notes whether the previous batch shares its epoch. The scrub
  * accepts such a batch, so nothing would repair it for a reader that refused it. The only error is RK_NOT_AT_HAND. */
 rk_must_use enum rk_err st_segment_look_back(struct st_log *, struct st_segment *, struct st_order *, uint32_t pos,
     const uint8_t *head);

@@ -62,7 +62,7 @@ check_batches(struct st_check *c, uint32_t at, uint32_t pos, int64_t next)
 		if (scan.fault == ST_BAD_EPOCH || st_epochs_refute(&l->hot->epochs, scan.batch)) /* its records are intact */
 			st_damage_suspect(l, s->base, scan.at, kp_batch_base(scan.batch), ST_BAD_EPOCH);
 		else
-			st_recovery_take_epoch(c, kp_batch_base(scan.batch), scan.next, kp_batch_epoch(scan.batch));
+			st_recovery_take_epoch(c, scan.batch);
 		c->producers |= kp_batch_producer(scan.batch) >= 0;
 		c->done += scan.len;
 		l->end = scan.next;

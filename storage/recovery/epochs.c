@@ -74,22 +74,34 @@ st_recovery_load_epochs(struct st_log *l)
 	return lacks ? rebuild(l, "leader-epoch-checkpoint is missing or corrupt") : RK_OK;
 }
 
+/* False if the list disagrees with these records, and may change. */
+static bool
+is_settled(struct st_check *c, int64_t base, int64_t end, int32_t epoch)
+{
+	const struct st_log *l = c->log;
+	const struct st_epochs *e = &l->hot->epochs;
+
+	if (epoch < 0 || end <= l->start
+	    || (epoch == st_epochs_at(e, rk_max(base, l->start)) && epoch == st_epochs_at(e, end - 1)))
+		return true;
+	if (base < c->recovery_point)
+		c->contradiction = (struct kp_tip){ epoch, end, 0 };
+	return base < c->recovery_point;
+}
+
 void
-st_recovery_take_epoch(struct st_check *c, int64_t base, int64_t end, int32_t epoch)
+st_recovery_take_epoch(struct st_check *c, const uint8_t *batch)
 {
 	struct st_log *l = c->log;
 	struct st_epochs *e = &l->hot->epochs;
-	bool listed = epoch == st_epochs_at(e, rk_max(base, l->start)) && epoch == st_epochs_at(e, end - 1);
+	int64_t base = kp_batch_base(batch);
 
-	if (listed || epoch < 0 || end <= l->start)
+	if (is_settled(c, base, kp_batch_last(batch) + 1, kp_batch_epoch(batch)))
 		return;
-	if (base < c->recovery_point) {
-		c->contradiction = (struct kp_tip){ epoch, end, 0 };
-		return;
-	}
 	st_epochs_cut_end(e, base <= l->start ? 0 : base);
-	if (epoch > st_epochs_last(e))
-		st_epochs_begin(e, epoch, base);
+	uint32_t id = l->entry->has_epochs ? st_log_id_of_epoch(l, batch) : 0;
+	if (kp_batch_epoch(batch) > st_epochs_last(e) && st_epochs_begin(e, kp_batch_epoch(batch), base))
+		e->at[e->count - 1].id = id;
 }
 
 void
@@ -98,7 +110,7 @@ st_recovery_take_last_epoch(struct st_check *c)
 	const struct st_resume_log *r = &c->log->hot->resume;
 
 	if (r->last.len > 0 && r->last.end <= c->recovery_point)
-		st_recovery_take_epoch(c, r->last.end - 1, r->last.end, r->last.epoch);
+		(void)is_settled(c, r->last.end - 1, r->last.end, r->last.epoch);
 }
 
 /* If the folder's own file agrees with the batch, somebody has replaced the folder. */

@@ -49,8 +49,8 @@ rk_must_use enum rk_err st_recovery_check_segment(struct st_check *, uint32_t at
 /* --- epochs.c */
 rk_must_use enum rk_err st_recovery_load_epochs(struct st_log *);
 void st_recovery_adjacent_epochs(struct st_log *, uint32_t at, int32_t previous, struct st_scan *);
-void st_recovery_take_epoch(struct st_check *, int64_t base, int64_t end, int32_t epoch); /* of a sound batch */
-void st_recovery_take_last_epoch(struct st_check *); /* the same for the last one that the log has noted */
+void st_recovery_take_epoch(struct st_check *, const uint8_t *batch); /* before the log's end passes it */
+void st_recovery_take_last_epoch(struct st_check *); /* compares the last batch that the log has noted */
 rk_must_use enum rk_err st_recovery_finish_epochs(struct st_check *); /* once the log's start and end are known */
 
 /* --- evidence.c */

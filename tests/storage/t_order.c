@@ -15,7 +15,8 @@
 
 /* Three segments of 100 batches of two records. A batch has 256 bytes. */
 enum { EACH = 256, PER_SEGMENT = 100, BATCHES = 300, END = 2 * BATCHES, EPOCH = 3 };
-enum { BASE_HIGH = 1, BASE_MIDDLE = 6, BASE_LOW = 7, LENGTH_MIDDLE = 10, EPOCH_LOW = 15, LAST_DELTA_LOW = 26 };
+enum { BASE_HIGH = 1, BASE_MIDDLE = 6, BASE_LOW = 7, LENGTH_MIDDLE = 10, EPOCH_LOW = 15, CRC_LOW = 20,
+	LAST_DELTA_LOW = 26 };
 
 static struct rk_str
 batch_at(int64_t offset)
@@ -650,6 +651,24 @@ START_TEST(a_tiered_log_forgets_its_epochs_before_it_restarts)
 }
 END_TEST
 
+/* The process dies before the manifest has the epoch. The cleaner's new CRC of its first batch gives no other ID. */
+START_TEST(every_copy_of_an_epoch_has_the_same_id)
+{
+	uint8_t *batch = (uint8_t *)(uintptr_t)batch_at(END).at;
+
+	kp_batch_set_epoch(batch, EPOCH + 1);
+	ck_assert_int_eq(st_log_append_as_is(x.log, batch, EACH, x.w.now_ms), RK_OK);
+	uint32_t id = st_log_epoch_id(x.log, EPOCH + 1);
+	scratch_crash();
+	ck_assert(id != 0 && st_log_epoch_id(x.log, EPOCH + 1) == id);
+	batch[CRC_LOW] ^= 1;
+	ck_assert_uint_eq(st_epoch_id(batch), id);
+	ck_assert_int_eq(st_log_leap(x.log, END + 10), RK_OK);
+	copy_in_epoch(END + 10, END + 12, EPOCH + 2);
+	ck_assert_uint_eq(st_log_epoch_id(x.log, EPOCH + 2), 0); /* it may have begun in the gap */
+}
+END_TEST
+
 START_TEST(an_import_rebuilds_epochs_that_the_last_batch_contradicts)
 {
 	copy_in_epoch(END, END + 4, EPOCH + 1);
@@ -752,6 +771,7 @@ main(void)
 	tcase_add_loop_test(t, a_damaged_last_offset_does_not_replace_the_checkpoint, 0, 3);
 	tcase_add_loop_test(t, every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels, 15, 19);
 	tcase_add_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts);
+	tcase_add_test(t, every_copy_of_an_epoch_has_the_same_id);
 	tcase_add_loop_test(t, an_import_rebuilds_epochs_that_the_last_batch_contradicts, 0, 3);
 	tcase_add_loop_test(t, a_damaged_epoch_is_restored_from_the_manifest, 0, 6);
 	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
