@@ -17,6 +17,8 @@ enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
 		.epochs = 1, .epoch = { { epoch_, start_, 0 } }, __VA_ARGS__ }
 #define FROM(how, start, high, end) .live = true, REPORT(how, 0, start, high, end, .deleted = start)
 #define COPY(end, former) .live = true, REPORT(LOST, 0, 0, end, end, .former_high = former)
+#define ALL_DELETED(at) \
+	.live = true, .log = &(const struct meta_log_report){ META_LOG_TRUSTED, 0, at, at, at, .deleted = at }
 #define INCOMPLETE(epoch, start, end) REPORT(LOST, epoch, start, end, end, .deleted = start, .incomplete = true)
 #define ELR .electable = true
 #define LED .led = true
@@ -56,7 +58,9 @@ static const struct {
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { FROM(TRUSTED, 3, 5, 5) }, { FROM(TRUSTED, 3, 4, 4) } } },
 	{ "a later start on one replica only", 1, 1,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(TRUSTED, 0, 5, 5) } } },
-	{ "which has lost files", 0, 0,
+	{ "a later start of an empty log, which may be from a dropped branch", 0, 0,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 0, 5, 5) }, { ALL_DELETED(5) } } },
+	{ "a later start after a loss of files", 0, 0,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { FROM(LOST, 3, 5, 5) }, { FROM(TRUSTED, 0, 5, 5) } } },
 	{ "a new disk and a partial copy", WAITS, 1,
 	    { { LED, EMPTY(LOST, 0) }, { COPY(3, 9) }, { FROM(TRUSTED, 0, 2, 2) } } },

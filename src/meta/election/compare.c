@@ -156,7 +156,8 @@ best_successor(const struct election *e, const struct meta_contender *candidate)
 }
 
 /* Among equal logs, the one with the latest start, below which the others then delete their records. The manifest
- * protects that offset, but a loss of files can raise it too. */
+ * protects that offset, but a loss of files can raise it too. An empty log outside the ISR and the ELR may have it from
+ * a dropped branch. */
 static const struct meta_contender *
 latest_start(const struct election *e, const struct meta_contender *best)
 {
@@ -164,7 +165,8 @@ latest_start(const struct election *e, const struct meta_contender *best)
 		return best;
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
 		if (c->log != NULL && c->log->trust != META_LOG_LOST && missed_deletion(best->log, c->log)
-		    && c->log->end == best->log->end && meta_log_covers(c->log, best->log))
+		    && (c->electable || c->log->epochs > 0) && c->log->end == best->log->end
+		    && meta_log_covers(c->log, best->log))
 			best = c;
 	return best;
 }
