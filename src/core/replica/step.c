@@ -372,6 +372,12 @@ tail_is_doubtful(const struct core_following *f, facts *x)
 	return f->tail_epoch != x->leader_epoch && x->high < x->log.end && !x->electable;
 }
 
+static bool
+lacks_end(const struct core_status *s, const struct core_following *f, facts *x)
+{
+	return s->health == CORE_REFILLING && f->tail_epoch != x->leader_epoch;
+}
+
 /* A mirror's leader copies a compacted log again instead of truncating a marker, and waits for the electable replicas
  * only. Another replica may have missed that, and compacted earlier records because of those that it must drop. */
 static bool
@@ -389,13 +395,12 @@ static decision
 on_fetch_due(const struct core_status *s, struct core_following *f, facts *x)
 {
 	bool has_records = x->log.start < x->log.end;
-	bool lacks_end = s->health == CORE_REFILLING && f->tail_epoch != x->leader_epoch;
 
 	if (has_records && probe(x, CORE_LAST_EPOCH, 0) == ST_EPOCH_UNREAD) /* the leader would not compare the logs */
 		return back_off(RK_KAFKA_STORAGE_ERROR);
 	note_fetch(&f->copy, x);
 	f->lacks_producers &= x->log.end > 0 && !has_records;
-	if (lacks_end || f->lacks_producers || start_is_doubtful(f, x) || tail_is_doubtful(f, x))
+	if (lacks_end(s, f, x) || f->lacks_producers || start_is_doubtful(f, x) || tail_is_doubtful(f, x))
 		return act(CORE_ASK_END);
 	verify(f, x, CORE_VERIFIES_TAIL | (is_empty(x) ? CORE_VERIFIES_START : 0));
 	return act(CORE_PROCEED);
@@ -468,7 +473,7 @@ on_served(struct core_following *f, facts *x, event *e)
 /* A doubtful tail is cut only after a comparison of epochs, which may show a difference. A doubtful remote range is
  * dropped as a whole. A Kafka leader requires Describe for ListOffsets, but not for Fetch. */
 static decision
-on_listed_end(struct core_following *f, facts *x, event *e)
+on_listed_end(const struct core_status *s, struct core_following *f, facts *x, event *e)
 {
 	f->refill_end = e->err == RK_OK ? e->offset : 0;
 	if (e->err != RK_OK) {
@@ -476,7 +481,8 @@ on_listed_end(struct core_following *f, facts *x, event *e)
 		f->lacks_producers = false;
 		return back_off(e->err);
 	}
-	if (e->offset >= x->log.end || tail_is_doubtful(f, x) || (is_epochless(x) && start_is_doubtful(f, x)))
+	if (e->offset >= x->log.end || lacks_end(s, f, x) || tail_is_doubtful(f, x)
+	    || (is_epochless(x) && start_is_doubtful(f, x)))
 		return (decision){ .action = CORE_ASK_START, .offset = e->offset };
 	return probe(x, CORE_BUSY, 0) ? wait_for(BUSY_MS) : rewind_to(x, CORE_TRUNCATE, e->offset, 0);
 }
@@ -591,7 +597,7 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 	case CORE_ON_PROGRESS:
 		return act(on_progress(s, f, x, e));
 	case CORE_ON_LISTED_END:
-		return on_listed_end(f, x, e);
+		return on_listed_end(s, f, x, e);
 	case CORE_ON_LISTED_START:
 		return on_listed_start(f, x, e);
 	case CORE_ON_PRODUCERS:
