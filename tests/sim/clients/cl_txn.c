@@ -97,6 +97,8 @@ fenced(struct cl_writer *w, const struct cl_ask *a, int16_t code)
 	w->of->fenced++;
 	/* An ongoing transaction is aborted by whoever initialises, the late request of a former one too: as Kafka's. */
 	bool meddled = cl->sim->now_us - w->of->stray_us < STRAY;
+	/* A record of version 0 lacks the previous epoch, so the next coordinator refuses a retry, however late it is. */
+	meddled |= w->init_unanswered && cl->plan.txn_level == 0;
 	bool old = w->tx > 0 && apparent_age_us(w) > (int64_t)w->of->timeout_ms * MS - 6 * SECOND; /* walls differ */
 	if (w == newest(w->of) && !meddled && !old)
 		cl_fail(cl, "%s, life %u (producer %" PRId64 " epoch %d) is shut out by nobody: %s", w->of->name, w->life, w->id,
@@ -263,12 +265,14 @@ inited(struct cl_ask *a, const void *res)
 	struct cl *cl = w->client.cl;
 	const struct kp_init_producer_id_res *r = res;
 
-	/* Written or not? The epoch before is in no record: after a failover who asks again is refused, as by Kafka. */
 	if (r == NULL || r->error_code == rk_err_wire(RK_NOT_COORDINATOR)
-	    || r->error_code == rk_err_wire(RK_COORDINATOR_NOT_AVAILABLE))
+	    || r->error_code == rk_err_wire(RK_COORDINATOR_NOT_AVAILABLE)) {
 		w->of->stray_us = cl->sim->now_us;
+		w->init_unanswered = true;
+	}
 	if (!cl_writer_well(a, r == NULL ? -2 : r->error_code))
 		return;
+	w->init_unanswered = false;
 	told_epoch(w, r->producer_id, r->producer_epoch);
 	cl_tell(cl, "%s, life %u: producer %" PRId64 " epoch %d", w->of->name, w->life, w->id, w->epoch);
 	for (uint32_t i = 0; i < cl->txs; i++)

@@ -25,6 +25,7 @@ struct cl_writer {
 	int64_t id, at_us, rests_us, told_id;
 	int16_t epoch, told_epoch, produce_v;
 	bool dead, busy, wish, aborting, bump, expects, began, near_last_epoch;
+	bool init_unanswered;      /* its InitProducerId may have raised the epoch already */
 	struct cl_wlane lane[CL_TOPICS][CL_PARTS];
 	int64_t at[CL_PARTS];      /* of the input; -1: is asked for */
 	int32_t part;              /* of the input; -1: it does not copy now */

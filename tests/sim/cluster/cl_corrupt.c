@@ -326,7 +326,7 @@ choose_epochs(void *arg, const char *path, struct sim_inode *inode, uint64_t siz
 }
 
 /* On one node of a seed, a leader epoch checkpoint is emptied or shortened, or a digit changes. A lower entry count
- * reads as an older file. This excuses no loss. The batches of a tiered log do not have all its epochs. */
+ * reads as an older file. This excuses no loss. */
 static void
 damage_epochs(struct cl_node *n)
 {
@@ -334,7 +334,7 @@ damage_epochs(struct cl_node *n)
 	struct sim victim = sim_stream(cl->seed, "epoch checkpoints");
 	struct epochs_damage d = { .stream = sim_stream(cl->seed ^ (uint64_t)n->lives << 40, "epoch damage") };
 
-	if (!cl->chaos || cl_tier || cl->plan.factor < 3 || n != &cl->node[sim_below(&victim, cl->nodes)])
+	if (!cl->chaos || n != &cl->node[sim_below(&victim, cl->nodes)])
 		return;
 	sim_disk_each(n->disk, false, n->data, choose_epochs, &d);
 	if (d.candidates == 0)

@@ -10,6 +10,16 @@ enum { SPLIT_MS = 10000 };
 __typeof__(st_remote_record_read) __real_st_remote_record_read, __wrap_st_remote_record_read;
 __typeof__(st_catalog_load) __real_st_catalog_load, __wrap_st_catalog_load;
 
+static void
+lose_claims(struct cl_node *n, const char *dir)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+
+	snprintf(from, sizeof from, "%s/rookery-remote-claims", dir);
+	snprintf(to, sizeof to, "%s/lost-claims-%d", n->root, dir == n->second);
+	(void)sim_disk_move(n->disk, from, to);
+}
+
 void
 ti_lose_metadata(void)
 {
@@ -24,9 +34,12 @@ ti_lose_metadata(void)
 	ti.lost_until_ms = kind == 1 ? border_ms : ti_wall_ms();
 	cl_tell(ti.cl, "the remote metadata from %" PRId64 " to %" PRId64 " ms is lost", ti.lost_from_ms, ti.lost_until_ms);
 	ti.covered[TI_METADATA_LOST]++;
-	ti.claims_lost = ti_percent(40);
-	if (ti.claims_lost) { /* nothing then tells the cluster from an outdated copy of itself */
+	if (ti_percent(40)) { /* nothing then tells the cluster from an outdated copy of itself */
 		cl_tell(ti.cl, "the brokers' files of claims are lost too");
+		for (struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++) {
+			lose_claims(n, n->data);
+			lose_claims(n, n->second);
+		}
 		ti.covered[TI_CLAIMS_LOST]++;
 		ti_take_ownership(ti.cl);
 	} else {
@@ -92,7 +105,7 @@ __wrap_st_remote_record_read(struct kp_record *record, struct rk_arena *a, struc
 bool
 __wrap_st_catalog_load(struct st_catalog *c, struct rk_str bytes)
 {
-	return __real_st_catalog_load(c, bytes) && (ti.lost_until_ms == 0 || (c->shards == 0 && !ti.claims_lost)
+	return __real_st_catalog_load(c, bytes) && (ti.lost_until_ms == 0 || c->shards == 0
 	    || __real_st_catalog_load(c, rk_lit("")));
 }
 

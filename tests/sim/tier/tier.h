@@ -164,7 +164,6 @@ struct ti {
 	int64_t discarded_ms;      /* the latest DELETE of offsets that are still in the log; 0: there was none */
 	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
 	int32_t unrecorded_from, unrecorded_until; /* the first partition's branches of these epochs never arrive */
-	bool claims_lost;         /* so are the brokers' files of claims */
 	bool splits_copies;       /* some earlier copies have lost only the record of their finish */
 	int64_t put_until_us;     /* when the last PUT of a modeled topic takes effect */
 	int64_t slow_until_us;    /* when the last slow request to the store ends */
