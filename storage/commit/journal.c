@@ -166,10 +166,11 @@ new_copies(struct st_log *l, struct st_tag tag)
 	return c;
 }
 
+/* A crash would repeat an unfinished import, which knows no new tag. */
 void
 st_journal_tag(struct st_log *l)
 {
-	if (!l->dir->manifest->needs_snapshot)
+	if (!l->dir->manifest->needs_snapshot && !l->dir->manifest->state.importing)
 		l->copies = new_copies(l, (struct st_tag){ st_log_active(l)->base, rk_chance(st_log_env(l)) | 1, 0 });
 }
 

@@ -93,14 +93,15 @@ load(struct st_dir *d, enum st_load how, struct st_dir_opened *o)
 	return err;
 }
 
-/* An imported folder's markers are removed afterwards, so they must be read whenever the manifest is written. */
+/* An imported folder's markers are removed afterwards, so they must be read whenever the manifest is written. A folder
+ * that could not be read then has not been recovered either. */
 static void
 check_logs(struct st_dir *d, bool of_kafka)
 {
 	bool imports = d->manifest->state.importing;
 
 	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;) {
-		if (e->found && (imports || st_account_is_empty(e)))
+		if (e->found && (imports || st_account_is_empty(e) || (e->left && !e->has_epochs)))
 			st_import_folder(d, e, of_kafka);
 		if (e->found)
 			st_check_log(d, e);

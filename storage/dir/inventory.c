@@ -92,13 +92,17 @@ st_inventory_move(struct st_dir *from, struct st_dir *to, struct st_replica r)
 
 	e->origin = from;
 	e->left |= !from->was_clean;
-	if (!lacks_folder(was) || !may_be_of(was, r) || e->recovery > 0 || e->listed.count > 0)
+	if (!lacks_folder(was) || !may_be_of(was, r) || e->listed.count > 0)
+		return;
+	if (was->tag.number != 0 && rk_uuid_zero(e->topic_id)) { /* also beside the account of a future log */
+		e->tag = (struct st_tag){was->tag.segment, was->tag.number, 0};
+		st_manifest_note(to, e);
+	}
+	if (e->recovery > 0)
 		return;
 	for (enum st_point kind = ST_RECOVERY_POINT; kind < ST_POINTS; kind++)
 		st_account_set(to, e, kind, was->point[kind]);
 	e->gaps_end = rk_max(e->gaps_end, was->gaps_end);
-	if (was->tag.number != 0)
-		e->tag = (struct st_tag){was->tag.segment, was->tag.number, 0};
 	st_epochs_copy(&e->epochs, &was->epochs);
 	e->has_epochs = was->has_epochs;
 	e->epochs_changed = true;

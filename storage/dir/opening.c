@@ -172,7 +172,6 @@ open_together(struct st_opening *all, uint32_t count)
 			give_up(&r[i]);
 		all[i].log = r[i].log;
 		all[i].err = r[i].err;
-		rk_mem_put(r[i].tags.at);
 	}
 	rk_mem_put(r);
 }

@@ -34,7 +34,11 @@ prepare(struct st_log *l, int64_t offset)
 	st_dir_lower(l->dir, l->entry, offset);
 	st_account_cut(l, offset);
 	st_log_cut_begins(l);
-	if ((err = st_manifest_settle(l->dir)) != RK_OK)
+	err = st_manifest_settle(l->dir);
+	st_import_finish(l->dir); /* or a crash would repeat the import, and undo the retractions */
+	if (err == RK_OK && l->dir->manifest->state.importing)
+		err = RK_NO_SPACE;
+	if (err != RK_OK)
 		st_log_cut_ends(l);
 	return err;
 }
@@ -405,6 +409,7 @@ look_in_manifest(struct st_log *l)
 	l->oldest_ms = oldest->max_ms;
 	l->oldest_end = l->entry->listed.count > 1 ? oldest[1].base : l->end;
 	l->bytes = bytes;
+	l->oldest_bytes = oldest->bytes;
 }
 
 /* A cold log does not grow, so what was seen when it was last looked at still tells whether to look
@@ -417,7 +422,7 @@ worth_a_look(const struct st_log *l, const struct st_rules *r, int64_t now_ms)
 	if (l->start >= l->oldest_end)
 		return true;
 	return r->delete_old
-	       && ((r->retention_bytes >= 0 && l->bytes > r->retention_bytes)
+	       && ((r->retention_bytes >= 0 && l->bytes - rk_max(l->oldest_bytes, 1) >= r->retention_bytes)
 		   || (r->retention_ms >= 0 && l->oldest_ms >= 0
 		       && now_ms - l->oldest_ms > r->retention_ms));
 }
@@ -430,6 +435,7 @@ look(struct st_log *l)
 	l->oldest_ms = l->hot->seg[0].bytes > 0 || l->hot->count > 1 ? st_segment_written_ms(l, &l->hot->seg[0]) : -1;
 	l->oldest_end = l->hot->seg[0].bytes > 0 || l->hot->count > 1 ? upper(l, 0) : INT64_MAX;
 	l->bytes = st_log_bytes(l);
+	l->oldest_bytes = l->hot->seg[0].bytes;
 }
 
 int64_t

@@ -229,7 +229,8 @@ struct st_log {
 	bool claimed;                    /* st_log_claim */
 	bool more;                       /* st_log_clean waits for a sync before it goes on */
 	bool cooled;                     /* while it is cold, bytes says how many it has */
-	bool looked;                     /* the next three are as when it was last looked at by retention */
+	bool looked;                     /* the next four are as when it was last looked at by retention */
+	uint32_t oldest_bytes;
 	int64_t oldest_ms, oldest_end, bytes;
 	struct st_dir *dir;
 	struct st_entry *entry;
@@ -238,7 +239,7 @@ struct st_log {
 	int64_t synced;                  /* below it the log's own files are stable */
 	int64_t cached_end;              /* below it records may have been acknowledged without a sync (pledge.h) */
 	int64_t tail_after_ms;           /* no tail begins before (log_tail.c); also set while the log is cold */
-	struct st_copies *copies;        /* NULL: it has no tag */
+	struct st_copies *copies;        /* NULL: the journal takes no copies of it */
 	struct st_counted *counted;      /* NULL: it has had neither producers loaded nor a second segment */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
 	int32_t last_epoch;              /* of the last record; ST_EPOCH_UNREAD: not looked yet (cold) */
@@ -483,7 +484,6 @@ uint32_t st_log_id_of_epoch(const struct st_log *, const uint8_t *batch);
 /* One log between the steps of its recovery (opening.c). */
 struct st_recovery {
 	struct st_log *log;
-	struct st_tags tags;
 	bool needs_sync;
 	enum rk_err err;     /* later steps skip the log unless this is RK_OK */
 };

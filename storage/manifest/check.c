@@ -286,10 +286,14 @@ st_check_written(struct st_log *l)
 
 	if (l->stable == l->end || st_log_broken(l) || l->entry->listed.count == 0 || l->entry->listed.incomplete)
 		return;
-	for (uint32_t i = st_log_floor(l, l->stable); i < l->hot->count; i++)
-		if (st_segment_path(l, l->hot->seg[i].base, ST_FILE_SEGMENT, path)
-		    && rk_path_writable(st_log_env(l), path) == RK_NOT_FOUND)
-			check_all(l);
+	for (uint32_t i = st_log_floor(l, l->stable); i < l->hot->count; i++) {
+		int64_t base = l->hot->seg[i].base;
+		if (!st_segment_path(l, base, ST_FILE_SEGMENT, path) || rk_path_writable(st_log_env(l), path) != RK_NOT_FOUND)
+			continue;
+		if (st_entry_listed(l->entry, base) == NULL && l->hot->seg[i].bytes > 0) /* a blocking sync lists it later */
+			(void)st_account_synced(l, l->end);
+		check_all(l);
+	}
 }
 
 /* No file matches that claim, so the next start rebuilds it. Recovery does that for a segment that is not listed. */

@@ -261,7 +261,6 @@ marker_of(const char *name, int64_t *offset)
 struct folder {
 	struct st_dir *dir;
 	struct st_entry *entry;
-	bool takes_tag; /* otherwise the manifest has taken it before, and may have retracted it since */
 };
 
 static void
@@ -273,7 +272,8 @@ take_marker(void *arg, const char *name, bool is_dir)
 
 	if (kind == CONTIGUOUS)
 		f->entry->gaps_end = rk_max(f->entry->gaps_end, offset);
-	if (kind == TAG && f->takes_tag && (f->entry->tag.number == 0 || offset > f->entry->tag.segment))
+	/* A log that has been loaded since may have retracted its tag. */
+	if (kind == TAG && !f->entry->has_epochs && (f->entry->tag.number == 0 || offset > f->entry->tag.segment))
 		f->entry->tag = (struct st_tag){offset, strtoull(strchr(name, '.') + 1, NULL, 16), 0};
 	f->entry->preallocated |= kind == PREALLOCATED;
 	f->entry->truncating |= kind == TRUNCATING;
@@ -285,7 +285,7 @@ take_marker(void *arg, const char *name, bool is_dir)
 void
 st_import_folder(struct st_dir *d, struct st_entry *e, bool of_kafka)
 {
-	(void)!st_entry_list(d, e, take_marker, &(struct folder){d, e, d->imported || st_account_is_empty(e)});
+	(void)!st_entry_list(d, e, take_marker, &(struct folder){d, e});
 	if (e->recovery >= 0 ? d->was_clean && e->gaps_end < 0 : of_kafka && e->high < 0)
 		e->gaps_end = rk_max(e->gaps_end, st_entry_bases(d, e).last);
 }

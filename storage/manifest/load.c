@@ -140,7 +140,7 @@ st_manifest_load(struct st_dir *d, enum st_load how, struct st_dir_opened *o)
 	rk_arena_init(&a, INT32_MAX);
 	enum rk_err err = load(d, how, &a, o);
 	rk_arena_free(&a);
-	if (err == RK_OK && !o->clean && how != ST_LOAD_READ_ONLY)
+	if (err == RK_OK && !o->clean && how != ST_LOAD_READ_ONLY && how != ST_LOAD_FROM_KAFKA)
 		st_redo_take_names(d);
 	return err;
 }

@@ -8,9 +8,10 @@
 
 enum { MARKER_MAX = 128 };
 
-/* A marker is a short control batch without a sequence number. The damage may have changed one of the two. */
+/* A marker is a short control batch without a sequence number. The damage may have changed one of the two. What
+ * cannot be read may have a marker too. */
 static bool
-has_damaged_marker(struct st_dir *d, const struct st_entry *e, int64_t base)
+has_damaged_marker(struct st_dir *d, const struct st_entry *e, const st_listed *x)
 {
 	struct st_segment s;
 	struct st_scan scan;
@@ -19,18 +20,20 @@ has_damaged_marker(struct st_dir *d, const struct st_entry *e, int64_t base)
 	uint64_t size = 0;
 	bool found = false;
 
-	st_segment_init(&s, base);
+	st_segment_init(&s, x->base);
 	if (!st_entry_segment_path(d, e, s.base, ST_FILE_SEGMENT, path)
 	    || rk_file_open(d->env, path, RK_OPEN_READ, &s.log) != RK_OK)
-		return false;
+		return true;
 	if (rk_file_size(s.log, &size) == RK_OK)
 		s.bytes = (uint32_t)rk_min(size, INT32_MAX);
 	st_scan_begin(&scan, &s, 0, s.base, false);
-	while (!found && st_scan_next(&scan) == RK_OK && scan.next <= e->recovery) /* recovery checks the rest */
+	enum rk_err err = RK_OK;
+	while (!found && (err = st_scan_next(&scan)) == RK_OK && scan.next <= e->recovery) /* recovery checks the rest */
 		found = scan.len <= sizeof batch && scan.next > e->start
 		    && ((kp_batch_attr(scan.batch) & KP_ATTR_CONTROL) != 0
 			|| (kp_batch_producer(scan.batch) >= 0 && kp_batch_sequence(scan.batch) < 0))
 		    && rk_file_read(s.log, scan.at, batch, scan.len) == RK_OK && kp_batch_check(batch, scan.len) != RK_OK;
+	found |= err != RK_OK && err != RK_NOT_FOUND && scan.next < rk_min(x->end, e->recovery);
 	st_scan_end(&scan);
 	st_segment_close(&s);
 	return found;
@@ -44,7 +47,7 @@ st_accepted_check_markers(struct st_dir *d, struct st_entry *e)
 	bool rebuilds = false;
 
 	for (uint32_t i = 0; x->incomplete && i < x->count && !x->lacks_outcome; i++)
-		x->lacks_outcome = (rebuilds |= x->at[i].lacks_aborts) && has_damaged_marker(d, e, x->at[i].base);
+		x->lacks_outcome = (rebuilds |= x->at[i].lacks_aborts) && has_damaged_marker(d, e, &x->at[i]);
 }
 
 static enum rk_err

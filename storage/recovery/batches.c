@@ -128,9 +128,8 @@ st_recovery_check_segment(struct st_check *c, uint32_t at)
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
 	if (st_verify_take_errors(l, s))
 		st_pledge_break(l->dir, "a write failed before the last shutdown");
-	for (uint32_t i = 0; err == RK_OK && i < c->tags.count; i++)
-		if (c->tags.at[i].segment == s->base)
-			err = st_redo_segment(l, s, c->tags.at[i].number, pos, &c->redone);
+	if (err == RK_OK && l->entry->tag.number != 0 && l->entry->tag.segment == s->base)
+		err = st_redo_segment(l, s, l->entry->tag.number, pos, &c->redone);
 	if (err == RK_OK)
 		err = check_batches(c, at, pos, next);
 	s = &l->hot->seg[at];

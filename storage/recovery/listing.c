@@ -447,11 +447,8 @@ st_recovery_list(struct st_check *c)
 		err = set_aside_restored(l, &x);
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
 		err = add_segment(c, &x, i);
-	if (l->entry->tag.number != 0) {
+	if (l->entry->tag.number != 0)
 		x.companion = rk_max(x.companion, l->entry->tag.segment);
-		*(c->tags.at = rk_new(struct st_tag)) = l->entry->tag;
-		c->tags.count = 1;
-	}
 	c->orphan = x.count == 0 || x.companion > x.base[x.count - 1] ? x.companion : -1;
 	if (x.count == 0 && !l->dir->torn && l->entry->tail == NULL) /* a move may have been creating its future log */
 		c->orphan = rk_max(c->orphan, l->start);

@@ -239,11 +239,9 @@ st_log_scan(struct st_log *l, int64_t end)
 	struct st_check c = {.log = l, .recovery_point = end, .from = -1};
 	enum rk_err err = scan_folder(&c, false);
 
-	if (err == RK_OK)
-		err = st_tags_remove(l, &c.tags);
+	rk_assert(l->entry->tag.number == 0); /* since the log was opened or closed */
 	if (err == RK_OK)
 		st_log_cut_ends(l);
-	rk_mem_put(c.tags.at);
 	return err;
 }
 
@@ -253,6 +251,5 @@ st_log_recover(struct st_recovery *r, int64_t recovery_point)
 	struct st_check c = {.log = r->log, .recovery_point = recovery_point, .from = -1, .recovers = true};
 
 	r->err = scan_folder(&c, true);
-	r->tags = c.tags;
 	r->needs_sync = c.needs_sync;
 }

@@ -316,10 +316,3 @@ st_redo_take_names(struct st_dir *d)
 	if (wrong != NULL)
 		st_redo_forget(d);
 }
-
-enum rk_err
-st_tags_remove(struct st_log *l, const struct st_tags *t)
-{
-	rk_assert(t->count == 0 && l->entry->tag.number == 0); /* since the log was opened or closed */
-	return RK_OK;
-}

@@ -31,11 +31,6 @@ rk_must_use enum rk_err st_ring_read(struct st_dir *, const char *path, const ch
 void st_redo_forget(struct st_dir *); /* frees it; the journal is read again when it is needed */
 
 /* --- redo.c */
-struct st_tags { /* the entry's tag, if it has one */
-	struct st_tag *at;
-	uint32_t count;
-};
-rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *);
 /* At startup: takes the tags that the journal names and the manifest is too old to have. Waits. */
 void st_redo_take_names(struct st_dir *);
 /* Reads the log's journal, unless that is done. One that is missing or damaged is logged, and breaks the pledge. */

@@ -20,7 +20,6 @@ struct st_check {
 	bool interrupted; /* the last process ended during a truncation */
 	int64_t orphan;   /* base of a last segment that is known to be missing; -1: none */
 	struct kp_tip contradiction; /* a batch below the recovery point whose epoch is not the listed one; end 0: none */
-	struct st_tags tags;
 };
 
 static inline const char *

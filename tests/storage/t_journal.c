@@ -167,6 +167,23 @@ START_TEST(a_commit_notices_that_its_segment_was_removed)
 }
 END_TEST
 
+START_TEST(so_does_the_blocking_sync_of_a_new_segment)
+{
+	struct st_log *l = shelf.at[0].log;
+	struct st_missing m;
+	char path[PATH_MAX];
+
+	st_log_claim(l);
+	ck_assert_int_eq(st_log_sync_wait(l), RK_OK);
+	shelf.rules.segment_bytes = 1;
+	ck_assert_int_eq(shelf_append(0, 100), RK_OK);
+	ck_assert(l->hot->count == 2 && st_segment_path(l, st_log_active(l)->base, ST_FILE_SEGMENT, path));
+	ck_assert_int_eq(sim_disk_remove(shelf.disk, path), RK_OK);
+	(void)!st_log_sync_wait(l);
+	ck_assert(st_dir_missing(shelf.dir, rk_lit("t"), 0, &m) && m.records);
+}
+END_TEST
+
 START_TEST(its_room_is_used_again)
 {
 	uint32_t copied = 0;
@@ -286,7 +303,8 @@ START_TEST(the_folder_of_another_topic_gets_no_copies)
 }
 END_TEST
 
-START_TEST(the_import_takes_the_tags_of_an_earlier_release)
+static void
+add_files_of_an_earlier_release(void)
 {
 	char path[PATH_MAX];
 
@@ -295,12 +313,35 @@ START_TEST(the_import_takes_the_tags_of_an_earlier_release)
 		ck_assert_int_eq(rk_env_spill(&shelf.w.env, path, "", 0), RK_OK);
 	}
 	ck_assert_int_eq(rk_env_spill(&shelf.w.env, "/d/.rookery-pledge", "", 0), RK_OK);
+}
+
+/* The first start ends before the recovery. _i: it cannot read one folder. */
+START_TEST(the_import_takes_the_tags_of_an_earlier_release)
+{
+	add_files_of_an_earlier_release();
 	shelf_die(true);
-	sim_world_begin(&shelf.w, &shelf); /* this start ends before the recovery */
+	sim_world_begin(&shelf.w, &shelf);
+	sim_disk_faults(shelf.disk)->unreadable = _i == 1 ? "/d/t-0" : NULL;
 	ck_assert_int_eq(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &(struct st_dir_opened){ 0 }), RK_OK);
-	ck_assert(shelf.dir->imported && sim_disk_writable(shelf.disk, path) == RK_NOT_FOUND);
+	sim_disk_faults(shelf.disk)->unreadable = NULL;
+	ck_assert(shelf.dir->imported && !shelf.dir->manifest->state.importing);
+	ck_assert_int_eq(st_manifest_commit(shelf.dir), RK_OK);
 	shelf_die(true);
 	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_int_eq(files(".journaled"), 0);
+}
+END_TEST
+
+/* A full disk has kept the start from finishing it. */
+START_TEST(a_truncation_finishes_the_import)
+{
+	add_files_of_an_earlier_release();
+	shelf.dir->manifest->state.importing = true;
+	ck_assert_int_eq(st_log_truncate(shelf.at[0].log, 5), RK_OK);
+	shelf.at[0].end = shelf.at[0].told = 5;
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_int_eq(st_log_end(shelf.at[0].log), 5);
 }
 END_TEST
 
@@ -468,6 +509,7 @@ main(void)
 	tcase_add_loop_test(t, records_that_follow_damage_are_saved_from_the_journal, 0, 8);
 	tcase_add_loop_test(t, records_of_a_removed_segment_are_saved_from_the_journal, 0, 2);
 	tcase_add_loop_test(t, a_commit_notices_that_its_segment_was_removed, 0, 2);
+	tcase_add_test(t, so_does_the_blocking_sync_of_a_new_segment);
 	tcase_add_test(t, its_room_is_used_again);
 	tcase_add_test(t, a_long_batch_goes_to_its_segment_alone);
 	tcase_add_test(t, after_a_clean_stop_nothing_needs_it);
@@ -476,7 +518,8 @@ main(void)
 	tcase_add_test(t, what_another_program_wrote_since_stays);
 	tcase_add_loop_test(t, the_journal_names_the_tags_that_the_manifest_has_lost, 0, HARMS);
 	tcase_add_loop_test(t, the_folder_of_another_topic_gets_no_copies, 0, 2);
-	tcase_add_test(t, the_import_takes_the_tags_of_an_earlier_release);
+	tcase_add_loop_test(t, the_import_takes_the_tags_of_an_earlier_release, 0, 2);
+	tcase_add_test(t, a_truncation_finishes_the_import);
 	tcase_add_loop_test(t, a_journal_that_is_not_whole_is_said, 0, 2 * rk_countof(hurts));
 	tcase_add_test(t, when_it_cannot_be_written_the_segments_are_synced);
 	tcase_add_test(t, pages_that_a_failed_sync_left_in_the_cache_are_written_again);

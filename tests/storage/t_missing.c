@@ -186,7 +186,7 @@ START_TEST(retention_loads_a_cold_log_only_to_delete)
 	scratch_stop();
 	x.rules.delete_old = true;
 	x.rules.retention_ms = 1000;
-	x.rules.retention_bytes = (SEGMENTS - (_i == 2)) * size_of(LOG0);
+	x.rules.retention_bytes = (SEGMENTS - 1) * size_of(LOG0) + (_i != 2);
 	scratch_start();
 	uint32_t opens = x.w.opens;
 	int64_t freed = st_log_clean(x.log, 1, x.w.wall_ms + 1000 + (_i == 1));

@@ -106,7 +106,7 @@ static void drop_from(int64_t offset);
 static void
 append(void)
 {
-	struct st_appended a;
+	struct st_appended a = {.first = -1};
 
 	if (count == BATCHES)
 		return;
@@ -115,7 +115,8 @@ append(void)
 	enum rk_err err = st_log_append(lg, (uint8_t *)(uintptr_t)b.at, (uint32_t)b.len, epoch,
 	    w.env.world->wall_ms(&w.env), &a);
 	rk_assert(err == RK_OK || err == RK_REQUEST_TIMED_OUT || faulty);
-	if (err != RK_OK && !st_log_broken(lg)) { /* nothing was appended; what broke the log may be there after a start */
+	/* Nothing was appended. But a batch whose write has broken the log may be there after a start. */
+	if (err != RK_OK && (!st_log_broken(lg) || a.first < 0)) {
 		rk_assert(st_log_end(lg) == model_end());
 		drop_from(model_end());
 		return;
