@@ -378,7 +378,7 @@ def test_mirror(scratch, check):
         assert becomes(m, "rookery")
         succeeds(mirrors("--stop", "--topics", "orders"))
         configs, state = stored()
-        assert configs["throttled.rate"] == "12345678" and state["mirror.state"] == "STOPPED" and len(state) == 6, (configs, state)
+        assert configs["throttled.rate"] == "12345678" and state["mirror.state"] == "STOPPED" and len(state) == 7, (configs, state)
         assert m.term() == 0
         succeeds(ours("storage", "give-back", "-c", m.properties))
         assert becomes(m, "kafka"), m.words()[-800:]
