@@ -170,12 +170,16 @@ START_TEST(messages_show_the_placeholder)
 }
 END_TEST
 
-START_TEST(refusing_one_key_does_not_reveal_the_value_of_another)
+/* An older error counts only against a key that it names. */
+START_TEST(changing_one_key_does_not_reveal_the_value_of_another)
 {
-	const struct conf_pair change = { rk_lit("log.retention.ms"), rk_lit("5") };
+	const struct conf_pair other = { rk_lit("log.retention.ms"), rk_lit("5") },
+	    named = { rk_lit("string"), rk_lit("5") }; /* For input string: ... */
 
 	ck_assert_int_eq(store("max.connections.per.ip.overrides", "h:${env:OPEN}"), RK_OK);
-	ck_assert_int_eq(conf_dynamic_check(conf, CONF_THIS_BROKER, &change, 1, &arena, &why), RK_INVALID_REQUEST);
+	ck_assert_int_eq(conf_dynamic_check(conf, CONF_THIS_BROKER, &other, 1, &arena, &why), RK_OK);
+	ck_assert_int_lt(why.len, 0);
+	ck_assert_int_eq(conf_dynamic_check(conf, CONF_THIS_BROKER, &named, 1, &arena, &why), RK_INVALID_REQUEST);
 	ck_assert_msg(strstr(why.at, "hunter2") == NULL && strstr(why.at, "${env:OPEN}") != NULL, "%s", why.at);
 }
 END_TEST
@@ -240,7 +244,7 @@ main(void)
 {
 	const TTest *const all[] = { every_dynamic_key_is_classified, security_keys_need_a_super_user_with_every_prefix,
 		stored_providers_and_super_users_are_ignored, a_stored_placeholder_without_a_value_does_not_become_a_password,
-		messages_show_the_placeholder, refusing_one_key_does_not_reveal_the_value_of_another,
+		messages_show_the_placeholder, changing_one_key_does_not_reveal_the_value_of_another,
 		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);

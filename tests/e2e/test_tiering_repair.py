@@ -307,17 +307,17 @@ def test_damage(check):
     """Damaged bytes in local segments, with and without another replica."""
     site = start_site(3, lines=[*ONE_COPY, "rookery.scrub.bytes.per.second=0"])
     places = {"record": 3 * BATCH_BYTES + 100, "offset": 3 * BATCH_BYTES + 6, "length": 3 * BATCH_BYTES + 10,
-              "epoch": 3 * BATCH_BYTES + 15, "first": 100, "last": 10 * BATCH_BYTES - 1}
+              "first": 100, "last": 10 * BATCH_BYTES - 1}
     paused = {"remote.log.copy.disable": "true", "local.retention.bytes": -2}
     damaged = {}
     pairs = {"pair": (1, 2), "waits": (1, 3), "expires": (1, 3)}
-    for topic in [*places, "deleted", *pairs]:
+    for topic in [*places, "epoch", "deleted", *pairs]:
         create(site, topic, pairs.get(topic, (1,)), **paused)
         site.fill(topic, 0, 45)
     assert site.leader("deleted").delete_records("deleted", {0: 18})[0] == (0, 18)
     site[3].term()
-    for topic in [*places, "deleted", *pairs]:
-        flip(site[1], topic, 10, places.get(topic, places["record"]))
+    for topic in [*places, "epoch", "deleted", *pairs]:
+        flip(site[1], topic, 10, 3 * BATCH_BYTES + 15 if topic == "epoch" else places.get(topic, places["record"]))
         damaged[topic] = Path(site[1].data, f"{topic}-0/{10:020}.log").read_bytes()
         configure(site, topic, "remote.log.copy.disable=false,local.retention.bytes=1")
     eventually(check, "copying waits for a replica that is down", lambda: "offsets 13 to 13 are repaired" in described(site, "waits", "status"), True)
@@ -329,6 +329,7 @@ def test_damage(check):
         eventually(check, "only that batch is refused", lambda: [first_served(site, topic, at) for at in range(9, 21)],
                    [-STORAGE_ERROR if at == lost else at for at in range(9, 21)])
         check.equal("the store has its bytes", [p.read_bytes() for p in store.glob(f"p/{topic}-*/0/{10:020}-*.log")], [damaged[topic]])
+    check.equal("the manifest repairs an epoch", (offloaded(site, "epoch", 40), site.read("epoch")), (True, records(0, 45)))
     check.equal("damage below the log start costs nothing", (offloaded(site, "deleted", 40), site.read("deleted")), (True, records(18, 45)))
     check.equal("another replica repairs it", (offloaded(site, "pair", 40), site.read("pair")), (True, records(0, 45)))
     site[3].start(60)
