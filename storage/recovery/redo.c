@@ -302,9 +302,12 @@ st_redo_take_names(struct st_dir *d)
 	struct st_redo *r = d->redo;
 	for (const struct st_redo_copy *c = r->copy; r->copies > 0 && c < r->copy + r->copies && c->tag == 0; c++) {
 		if (c->len <= ST_NAME_HEAD || c->len > ST_NAME_HEAD + ST_NAME_MAX
-		    || rk_file_read(r->file, c->at, r->bytes, c->len) != RK_OK || rk_get64(r->bytes + 16) <= m->edits)
+		    || rk_file_read(r->file, c->at, r->bytes, c->len) != RK_OK)
 			continue;
-		latest = (uint64_t)rk_max(latest, rk_get64(r->bytes + 16));
+		uint64_t edit = rk_get64(r->bytes + 16);
+		if (edit <= m->edits || edit > INT64_MAX / 2) /* no directory has had so many */
+			continue;
+		latest = (uint64_t)rk_max(latest, edit);
 		take_name(d, r->bytes, c->len);
 	}
 	if (latest > m->edits && !d->imported)
