@@ -284,7 +284,7 @@ st_check_written(struct st_log *l)
 {
 	char path[PATH_MAX];
 
-	if (l->stable == l->end || st_log_broken(l) || l->entry->listed.count == 0 || l->entry->listed.incomplete)
+	if (l->stable == l->end || st_log_broken(l) || l->entry->listed.incomplete)
 		return;
 	for (uint32_t i = st_log_floor(l, l->stable); i < l->hot->count; i++) {
 		int64_t base = l->hot->seg[i].base;

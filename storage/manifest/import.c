@@ -352,7 +352,11 @@ st_import_finish(struct st_dir *d)
 		return;
 	for (uint32_t i = 0; i < rk_countof(evidence); i++) {
 		enum rk_err err = st_dir_file(d, evidence[i], path) ? st_dir_unlink(d, path) : RK_KAFKA_STORAGE_ERROR;
-		if ((err != RK_OK && err != RK_NOT_FOUND) || rk_dir_sync(d->env, d->path) != RK_OK)
+		if (err == RK_OK || err == RK_NOT_FOUND)
+			err = rk_dir_sync(d->env, d->path);
+		if (err == RK_KAFKA_STORAGE_ERROR)
+			st_dir_fail(d, PLEDGE " or " LIST ", from an earlier release, could not be removed");
+		if (err != RK_OK)
 			return;
 	}
 	for (struct st_entry *e = NULL; (e = st_entry_after(d, e)) != NULL;)

@@ -169,7 +169,20 @@ check_imported(struct machine *m)
 	REQUIRE(m, m->depth > 0 || !crash_exists(m, "/d/t-0/00000000000000000008.contiguous"));
 }
 
-/* The manifest is from before the earlier release ran, and has another log start. */
+static void
+delete_below(struct machine *m, int64_t offset)
+{
+	m->model.start_max = offset;
+	MUST(m, st_log_set_start(m->log, offset));
+	st_log_keep_start(m->log);
+	crash_settle(m);
+	REQUIRE(m, st_log_start_kept(m->log) == offset);
+	m->model.start_min = offset;
+	crash_point(m);
+}
+
+/* The manifest is from before the earlier release ran, and has another log start. A second import would undo the
+ * deletion. */
 SCENARIO(import_from_an_earlier_release)
 {
 	char path[PATH_MAX], text[100], id[RK_UUID_TEXT];
@@ -188,18 +201,7 @@ SCENARIO(import_from_an_earlier_release)
 	m->model.check = check_imported;
 	m->armed = true;
 	crash_recover(m);
-}
-
-static void
-delete_below(struct machine *m, int64_t offset)
-{
-	m->model.start_max = offset;
-	MUST(m, st_log_set_start(m->log, offset));
-	st_log_keep_start(m->log);
-	crash_settle(m);
-	REQUIRE(m, st_log_start_kept(m->log) == offset);
-	m->model.start_min = offset;
-	crash_point(m);
+	delete_below(m, 5);
 }
 
 SCENARIO(delete_records)
