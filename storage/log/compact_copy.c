@@ -481,7 +481,7 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter start
 			kp_build_keep(&b, &r);
 	if (it.bad)
 		return walked(&it);
-	if (kp_batch_attr(batch) & KP_ATTR_APPEND_TIME)
+	if ((kp_batch_attr(batch) & KP_ATTR_APPEND_TIME) != 0 || b.count == kp_batch_count(batch)) /* see st_epoch_id */
 		b.max_ms = kp_batch_max_ms(batch);
 	struct rk_str made = kp_build_end(&b, kp_batch_epoch(batch), kp_batch_producer(batch),
 	    kp_batch_producer_epoch(batch), kp_batch_sequence(batch));

@@ -68,8 +68,8 @@ st_epochs_at(const struct st_epochs *e, int64_t offset)
 	return n == 0 ? -1 : e->at[n - 1].epoch;
 }
 
-/* Of the base offset, and of the fields from the largest timestamp to the record count. A cleaner that keeps all
- * records changes none of them, although it may change the CRC. */
+/* Of the base offset, and of the fields from the largest timestamp to the record count. Our cleaner changes none
+ * of them if it keeps all records, although it may change the CRC. */
 uint32_t
 st_epoch_id(const uint8_t *batch)
 {

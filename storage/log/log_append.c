@@ -64,9 +64,11 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		st_segment_note(l, s, b, s->bytes, n);
 		if (kp_history_promoted(st_epochs_last(&l->hot->epochs), kp_batch_epoch(b)))
 			st_producers_forget_idle(l->hot->producers);
-		st_log_note_epoch(l, b);
+		bool begins_epoch = st_log_note_epoch(l, b);
 		s->bytes += n;
 		l->end = kp_batch_last(b) + 1;
+		if (begins_epoch)
+			st_account_epochs(l, false);
 		enum rk_err e = st_log_note_producer(l, l->hot->count - 1, b, n, true);
 		err = err == RK_OK ? e : err;
 		if (kp_batch_producer(b) >= 0 && kp_batch_max_ms(b) < oldest_ms)

@@ -477,8 +477,8 @@ enum rk_err st_log_remove_snapshot(struct st_log *, int64_t offset); /* RK_OK al
 rk_must_use enum rk_err st_log_drop_snapshots(struct st_log *); /* all */
 /* The producer snapshot at a segment's base offset. A missing or damaged one is rebuilt, which blocks on I/O. */
 rk_must_use enum rk_err st_log_snapshot_at(struct st_log *, int64_t offset, struct rk_arena *, struct rk_str *);
-/* For a batch that the log's end is about to pass. The second gives the ID of an epoch that begins with it, or 0. */
-void st_log_note_epoch(struct st_log *, const uint8_t *batch);
+/* For a batch that the log's end is about to pass. True: an epoch begins with it. The second gives its ID, or 0. */
+bool st_log_note_epoch(struct st_log *, const uint8_t *batch);
 uint32_t st_log_id_of_epoch(const struct st_log *, const uint8_t *batch);
 
 /* One log between the steps of its recovery (opening.c). */

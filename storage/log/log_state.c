@@ -13,7 +13,7 @@ enum { STATE_MAX = 256 << 20, SNAPSHOT_NAME = 29 };
 
 /* --- epochs */
 /* The epoch may have begun earlier if the log is empty or has a gap here. Compaction changes the header of a batch from
- * which it removes records. */
+ * which it removes records, and Kafka's also when it sets a delete horizon. */
 uint32_t
 st_log_id_of_epoch(const struct st_log *l, const uint8_t *batch)
 {
@@ -21,26 +21,26 @@ st_log_id_of_epoch(const struct st_log *l, const uint8_t *batch)
 	    && (l->hot->seg[st_log_floor(l, l->end)].base < l->end || !st_gaps_allowed(l, l->end)));
 
 	return follows && kp_batch_base(batch) == l->end && kp_batch_count(batch) > kp_batch_last_delta(batch)
-	    ? st_epoch_id(batch) : 0;
+	    && (kp_batch_attr(batch) & KP_ATTR_HORIZON) == 0 ? st_epoch_id(batch) : 0;
 }
 
 /* As in Kafka, a lower epoch replaces the later ones, but only if it is this leader's or their records are deleted. */
-void
+bool
 st_log_note_epoch(struct st_log *l, const uint8_t *batch)
 {
 	struct st_epochs *e = &l->hot->epochs;
 	int32_t epoch = kp_batch_epoch(batch);
 
 	if (epoch < 0 || (epoch <= st_epochs_last(e) && epoch != l->begun && l->start < l->end))
-		return;
+		return false;
 	uint32_t id = epoch > st_epochs_last(e) ? st_log_id_of_epoch(l, batch) : 0;
 	if (!st_epochs_begin(e, epoch, kp_batch_base(batch)))
-		return;
+		return false;
 	e->at[e->count - 1].id = id;
 	l->hot->epochs_dirty = true;
 	l->last_epoch = epoch;
 	l->begun = -1;
-	st_account_epochs(l, false);
+	return true;
 }
 
 /* --- producers */

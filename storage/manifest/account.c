@@ -55,19 +55,24 @@ st_account_set(struct st_dir *d, struct st_entry *e, enum st_point kind, int64_t
 
 /* --- leader epochs */
 
+/* When all records are deleted, their last epoch begins at the log's end. It is listed with the last deleted record, so
+ * that a load can tell it from an epoch whose first record was lost. */
 bool
 st_account_epochs(struct st_log *l, bool retracts)
 {
 	struct st_entry *e = l->entry;
 	const struct st_epochs *now = &l->hot->epochs;
+	int64_t last = rk_max(l->end - 1, 0);
 	bool same = e->has_epochs && e->epochs.count == now->count;
 
 	for (uint32_t i = 0; same && i < now->count; i++)
-		same = e->epochs.at[i].epoch == now->at[i].epoch && e->epochs.at[i].start == now->at[i].start
+		same = e->epochs.at[i].epoch == now->at[i].epoch && e->epochs.at[i].start == rk_min(now->at[i].start, last)
 		    && e->epochs.at[i].id == now->at[i].id;
 	if (same || st_entry_is_incomplete(e)) /* the missing records may return */
 		return false;
 	st_epochs_copy(&e->epochs, now);
+	if (now->count == 1)
+		e->epochs.at[0].start = rk_min(now->at[0].start, last);
 	e->has_epochs = e->epochs_changed = true;
 	if (retracts)
 		st_manifest_retract(l->dir, e);

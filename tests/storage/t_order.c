@@ -669,6 +669,16 @@ START_TEST(every_copy_of_an_epoch_has_the_same_id)
 }
 END_TEST
 
+START_TEST(a_log_keeps_the_last_epoch_of_its_deleted_records)
+{
+	ck_assert_int_eq(st_log_set_start(x.log, END), RK_OK);
+	ck_assert_int_eq(st_log_save(x.log), RK_OK);
+	(_i == 0 ? scratch_crash : restart)();
+	ck_assert_int_eq(st_log_record_epoch(x.log), EPOCH);
+	ck_assert_int_eq(st_log_epoch_at(x.log, END), EPOCH);
+}
+END_TEST
+
 START_TEST(an_import_rebuilds_epochs_that_the_last_batch_contradicts)
 {
 	copy_in_epoch(END, END + 4, EPOCH + 1);
@@ -772,6 +782,7 @@ main(void)
 	tcase_add_loop_test(t, every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels, 15, 19);
 	tcase_add_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts);
 	tcase_add_test(t, every_copy_of_an_epoch_has_the_same_id);
+	tcase_add_loop_test(t, a_log_keeps_the_last_epoch_of_its_deleted_records, 0, 2);
 	tcase_add_loop_test(t, an_import_rebuilds_epochs_that_the_last_batch_contradicts, 0, 3);
 	tcase_add_loop_test(t, a_damaged_epoch_is_restored_from_the_manifest, 0, 6);
 	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
