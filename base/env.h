@@ -86,6 +86,7 @@ struct rk_world {
 	void (*file_hold)(struct rk_file *);
 	void (*file_drop)(struct rk_file *);
 	enum rk_err (*file_size)(struct rk_file *, uint64_t *);
+	bool (*file_has_name)(struct rk_file *); /* false also if that is not known without its path. May be NULL */
 	/* Reads exactly len bytes; RK_NOT_FOUND when the file ends before. May wait for the disk. */
 	enum rk_err (*file_read)(struct rk_file *, uint64_t pos, void *to, uint32_t len);
 	/* Writes all or, on an error, reports it: the file's tail past pos is then undefined. */

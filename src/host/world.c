@@ -86,6 +86,7 @@ const struct rk_world host_world_calls = {
 	.file_hold = host_file_hold,
 	.file_drop = host_file_drop,
 	.file_size = host_file_size,
+	.file_has_name = host_file_has_name,
 	.file_read = host_file_read,
 	.file_write = host_file_write,
 	.file_truncate = host_file_truncate,

@@ -200,6 +200,7 @@ enum rk_err host_file_open(struct rk_env *, const char *path, enum rk_open, stru
 void host_file_hold(struct rk_file *);
 void host_file_drop(struct rk_file *);
 enum rk_err host_file_size(struct rk_file *, uint64_t *);
+bool host_file_has_name(struct rk_file *);
 enum rk_err host_file_read(struct rk_file *, uint64_t pos, void *, uint32_t len);
 enum rk_err host_file_write(struct rk_file *, uint64_t pos, const void *, uint32_t len);
 enum rk_err host_file_truncate(struct rk_file *, uint64_t len);

@@ -282,12 +282,15 @@ st_log_probe(struct st_log *l)
 void
 st_check_written(struct st_log *l)
 {
+	bool (*has_name)(struct rk_file *) = st_log_env(l)->world->file_has_name;
 	char path[PATH_MAX];
 
 	if (l->stable == l->end || st_log_broken(l) || l->entry->listed.incomplete)
 		return;
 	for (uint32_t i = st_log_floor(l, l->stable); i < l->hot->count; i++) {
 		int64_t base = l->hot->seg[i].base;
+		if (has_name != NULL && l->hot->seg[i].log != NULL && has_name(l->hot->seg[i].log)) /* a path costs much more */
+			continue;
 		if (!st_segment_path(l, base, ST_FILE_SEGMENT, path) || rk_path_writable(st_log_env(l), path) != RK_NOT_FOUND)
 			continue;
 		if (st_entry_listed(l->entry, base) == NULL && l->hot->seg[i].bytes > 0) /* a blocking sync lists it later */

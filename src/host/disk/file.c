@@ -297,6 +297,15 @@ host_file_size(struct rk_file *file, uint64_t *out)
 	return RK_OK;
 }
 
+bool
+host_file_has_name(struct rk_file *file)
+{
+	const struct host_file *f = host_file_of(file);
+	struct stat st;
+
+	return f->fd >= 0 && fstat(f->fd, &st) == 0 && st.st_nlink > 0;
+}
+
 /* All of it: 0, errno, or -1 where the file ends before. Any thread. */
 static int
 read_all(int fd, uint64_t pos, void *to, uint32_t len)
