@@ -14,7 +14,8 @@ from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3, error
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records, settings
-from tiering_lib import eventually, says, site_with, span_segments_with_transaction, start_site, store, suggested, tool
+from tiering_lib import eventually, offset, says, site_with, span_segments_with_transaction, start_site, store, suggested, tool
+from tiers import EARLIEST
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -84,6 +85,24 @@ def test_folder(connect, check):
     Path("away").rename(store)
     eventually(check, "the history is found without the remote metadata too", lambda: site.leader("t").fetch("t", 59)[:2], (0, 60))
     check.equal("all of it is served", site.read("t"), records(15, 60))
+
+
+def test_folder_without_descriptor(check):
+    """Only the later segments show that the earlier ones were deleted."""
+    site = start_site(lines=ONE_COPY)
+    create(site, "t")
+    site.fill("t", 0, 15)
+    assert site.term() == [0] and site.start() and serving(site, "t")  # no remaining record has the first epoch
+    site.fill("t", 15, 25)
+    assert offloaded(site, "t", 20) and site.leader("t").delete_records("t", {0: 20})[0] == (0, 20)
+    assert until(lambda: not list(store.glob("p/t-*/0/*0000000010-*")), 30)
+    site.fill("t", 25, 45)
+    assert offloaded(site, "t", 40)
+    remove_folders(site, "t-0", METADATA + "-*", "rookery-remote-metadata")
+    next(store.glob("p/rookery/*/0.json")).unlink()
+    assert site.start() and serving(site, "t")
+    check.equal("the log starts where the uploader's did", offset(site, "t", EARLIEST), 20)
+    check.equal("the rest is served", site.read("t"), records(20, 40))
 
 
 def test_empty(check):

@@ -188,6 +188,8 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	/* An earlier leader's log start may belong to a history that was dropped. */
 	if (known && !topic && d->leader_epoch >= rk_max(c.tip.epoch, began))
 		start = rk_max(start, d->log_start);
+	if (known && !topic && c.segment != NULL && c.tip.epoch >= began)
+		start = rk_max(start, rk_min(c.segment->log_start, c.tip.end));
 	f->catalog_end = h->end;
 	f->stored_start = start;
 	f->stored = (struct kp_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end, 0 }; /* the store may choose any */
