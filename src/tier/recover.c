@@ -207,12 +207,12 @@ note_absent(struct tier_replica *r, const struct st_history *h)
 	}
 }
 
-/* The first offset of a leader's remote range that no segment has and no deletion explains; or -1. */
+/* The first offset of the remote range that no segment has and no deletion explains; or -1. */
 static int64_t
 missing_offset(const struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
-	int64_t hole = r->at->leads ? tier_chain_covered(c, tier_readable_start(r), c->key.local_start) : INT64_MAX;
+	int64_t hole = tier_chain_covered(c, tier_readable_start(r), c->key.local_start);
 
 	return hole < c->key.local_start ? hole : -1;
 }
@@ -247,7 +247,7 @@ end_search(struct tier_recovery *v)
 	if (v->end != TIER_EVERYTHING && !r->found_damage && r->chain.key.local_start <= v->discard.end)
 		r->discarded_end = v->discard.end;
 	r->unreadable -= v->unreadable;
-	if (v->end != TIER_EVERYTHING && tier_chain(r) != NULL && missing_offset(r) >= 0)
+	if (r->at->leads && v->end != TIER_EVERYTHING && tier_chain(r) != NULL && missing_offset(r) >= 0)
 		r->audit_after = r->search_after; /* abandoned segments may still arrive too */
 	if (c == NULL || !tier_metadata_lost(r)
 	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
@@ -396,7 +396,7 @@ report_missing(struct tier_replica *r)
 	const struct tier_chain *c = &r->chain;
 	int64_t from = missing_offset(r);
 
-	if (from < 0)
+	if (from < 0 || !r->at->leads)
 		return;
 	RK_RARE("tier: a hole has no evidence of a deletion");
 	uint32_t next = tier_chain_find(c, from);

@@ -9,7 +9,7 @@ import pytest
 
 from cluster import ROOKERY, sh
 from raw import batch, crc32c
-from test_tiering_repair import ONE_COPY
+from test_tiering_repair import ONE_COPY, create, remove_folders
 from tiered_site import METADATA, TIERED, records
 from tiering_lib import OTHER_ID, Second, configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
 from tiers import EARLIEST, LATEST, LOCAL
@@ -121,6 +121,33 @@ def test_partly_copied_bucket(check, missing):
     for away, path in late:
         away.rename(path)
     check.equal("the rest of the copy needs no restart", site.read("t"), records(0, 55))
+
+
+def test_follower_finds_a_late_segment(check):
+    """The leader has the records locally, so only the follower has a reason to search again."""
+    site = start_site(2, lines=[ONE_SHARD])
+    folder = Path(site[1].data, "t-0")
+    create(site, "t", (1, 2))
+    configure(site, "t", "local.retention.bytes=-2")
+    site.fill("t", 0, 45)
+    assert until(lambda: len(segments("t")) == 12, 30)
+    shutil.copytree(folder, "whole")
+    configure(site, "t", "local.retention.bytes=1")
+    assert until(lambda: not Path(site[2].data, "t-0", f"{30:020}.log").exists(), 30)
+    configure(site, "t", "local.retention.bytes=-2 remote.log.copy.disable=true")
+    remove_folders(site, METADATA + "-*", "rookery-remote-metadata")
+    shutil.copytree("whole", folder, dirs_exist_ok=True)
+    site[1].remove_manifest()
+    late = take_away(10)
+    assert site.start() and site.in_sync(["t"], 2)
+    assert until(lambda: site.run("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+                 and site.state("t")["t"][0][1] == 1, 30)
+    with site[2].conn(60) as c:
+        assert until(lambda: c.fetch("t", 20)[2], 30) and not c.fetch("t", 10)[2]
+        time.sleep(2)  # the leader's own search ends
+        for away, path in late:
+            away.rename(path)
+        eventually(check, "the follower serves the segment", lambda: bool(c.fetch("t", 10)[2]), True)
 
 
 def test_retention_stops_at_a_hole(check):
