@@ -346,7 +346,8 @@ damage_epochs(struct cl_node *n)
 
 /* --- the manifest */
 
-/* One of two copies that agree is changed, partly zeroed or shortened. This excuses no loss. */
+/* One of two copies that agree is changed, partly zeroed or shortened. This excuses no loss.
+ * A start that cannot open the directory would not repair that copy, so the next damage could strike the other one. */
 static void
 damage_manifest(struct cl_node *n)
 {
@@ -354,7 +355,8 @@ damage_manifest(struct cl_node *n)
 	struct sim_inode *copy[ST_COPIES] = {NULL};
 	uint8_t head[ST_COPIES][16];
 	char path[ST_COPIES][200];
-	bool agree = n->cl->chaos && sim_chance(&stream, 300000);
+	bool opens = n->loss != CL_LOSS_UNLISTED && n->loss != CL_LOSS_UNREADABLE && n->loss != CL_LOSS_UNMOUNTED;
+	bool agree = n->cl->chaos && opens && sim_chance(&stream, 300000);
 
 	for (uint32_t i = 0; i < ST_COPIES; i++) {
 		snprintf(path[i], sizeof path[i], "%s/rookery-manifest.%" PRIu32, n->data, i);
