@@ -3,7 +3,7 @@
  * A broker cannot always tell that the topic has lost records. So a replica with a hole in its remote range lists the
  * partition's objects. A deletion removes the manifest first, so a segment that has all its objects has not been
  * deleted. The reverse does not hold: only the descriptor and the discard object show a deletion. A leader reports any
- * other hole, and keeps searching. */
+ * other hole, and keeps searching. A follower keeps searching while its log is open. */
 #include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
