@@ -18,6 +18,7 @@
 #include "src/core/partition/cold.h"
 #include "src/core/session.h"
 #include "src/core/problems.h"
+#include "src/core/upkeep/scrub.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
 typedef struct kp_fetch_res_responses topic_out;
@@ -50,6 +51,7 @@ struct fetch {
 	int64_t have, check_bytes; /* sums over the wants */
 	uint32_t in_check;         /* the number of such wants */
 	bool committed, incremental;
+	bool repairs;        /* another broker wants batches in place of damaged ones, also uncommitted ones */
 	bool late;           /* its own time is over */
 	bool remote;         /* a partition's records are being downloaded */
 	bool barred;         /* it says that it is a replica, and may not be one */
@@ -70,7 +72,7 @@ may_read(struct fetch *f, struct rk_uuid id, struct rk_str name)
 {
 	struct api_call *c = f->call;
 
-	if (f->barred || api_free(c))
+	if (f->barred || f->repairs || api_free(c))
 		return !f->barred;
 	if (c->head.version >= 13) {
 		const struct core_topic *t = core_topic_of(c->shared->core, id);
@@ -378,7 +380,7 @@ nearer(const struct fetch *f, const struct want *w)
 static int64_t
 limit_of(const struct fetch *f, struct core_partition *p)
 {
-	return f->committed ? core_stable(p) : p->high;
+	return f->committed ? core_stable(p) : f->repairs ? core_end(p) : p->high;
 }
 
 static enum rk_err
@@ -476,10 +478,7 @@ answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one,
 	o->aborted_transactions.len = w->at == NULL ? 0 : -1;
 	if (err == RK_OK && rk_min(w->max_bytes, *budget) < 0)
 		err = RK_UNKNOWN_SERVER_ERROR;
-	int64_t stable = err == RK_OK ? core_stable(w->at) : -1, limit = f->committed ? stable
-									 : err == RK_OK
-									     ? w->at->high
-									     : -1;
+	int64_t stable = err == RK_OK ? core_stable(w->at) : -1, limit = err == RK_OK ? limit_of(f, w->at) : -1;
 	if (err == RK_OK && limit < 0)
 		err = RK_KAFKA_STORAGE_ERROR;
 	o->preferred_read_replica = err == RK_OK && at.epoch < 0 ? nearer(f, w) : -1;
@@ -902,6 +901,7 @@ api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res 
 		f->max_bytes = api_fetch_most(c, f->max_bytes);
 	f->min_bytes = (int32_t)rk_min(q->min_bytes, f->max_bytes);
 	bool odd = q->isolation_level < 0 || q->isolation_level > 1;
+	f->repairs = replica == CORE_REPAIR_REPLICA && api_sees_cluster(c, ACCESS_CLUSTER_ACTION);
 	f->barred = replica >= 0 && !api_may_cluster(c, ACCESS_CLUSTER_ACTION);
 	if (impossible_session(q) || (odd && replica >= 0 && !f->barred && q->session_epoch <= 0 && names_any(c, q)))
 		return refuse(f, q, res, RK_UNKNOWN_SERVER_ERROR);

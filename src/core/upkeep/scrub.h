@@ -4,7 +4,7 @@
  * rookery.scrub.bytes.per.second. It begins rookery.scrub.interval.ms after the previous one began. Offsets at which a
  * reader met damage are verified first. The position of the pass and the known damage survive a restart.
  *
- * A damaged range is fetched from another replica with a consumer's Fetch request, which leaders and followers both
+ * A damaged range is fetched from another replica with a Fetch request, which leaders and followers both
  * answer. src/node sends the requests, one at a time. */
 #ifndef CORE_SCRUB_H
 #define CORE_SCRUB_H
@@ -12,6 +12,9 @@
 
 struct kp_fetch_req;
 struct kp_fetch_res;
+
+/* The replica ID of that request, with which Kafka too reads to the end of the log. We require ClusterAction for that. */
+enum { CORE_REPAIR_REPLICA = -3 };
 
 /* due is called from the loop when core_repair_request may have a request. */
 void core_repair_listen(struct core *, void (*due)(void *arg), void *arg);

@@ -8,6 +8,7 @@ import os
 import shutil
 import struct
 import subprocess
+import time
 import urllib.request
 
 import pytest
@@ -43,11 +44,11 @@ def value(offset):
     return f"{offset}-".ljust(10000, "x")
 
 
-def produce(member, topic, first, batches):
+def produce(member, topic, first, batches, acks=-1):
     with member.conn(30) as conn:
         for base in range(first, first + batches * RECORDS, RECORDS):
             values = [value(base + i).encode() for i in range(RECORDS)]
-            code, offset, _ = conn.produce(topic, batch(values))
+            code, offset, _ = conn.produce(topic, batch(values), acks=acks)
             assert (code, offset) == (0, base), (code, offset)
 
 
@@ -121,6 +122,25 @@ def test_damage(cluster, check):
         check("the sole replica refuses the damaged batch", conn.fetch("sole", 50)[0] == STORAGE_ERROR)
     check("kcat reads the records before and after it",
           reads(cluster, "sole", range(50)) and reads(cluster, "sole", range(60, BATCHES * RECORDS)))
+
+
+def test_uncommitted_damage(start_cluster, kind, check):
+    """The commit waits for the third replica, which waits for the leader's repair."""
+    cluster = start_cluster(["rookery", kind, "rookery"])
+    one, _, three = cluster.brokers()
+    cluster.create("t", assigned=[[1, 2, 3]], min_insync_replicas=3)
+    cluster.in_sync(["t"], 3)
+    produce(one, "t", 0, 1)
+    three.term()
+    assert until(lambda: len(cluster.state("t")["t"][0][3]) == 2)
+    produce(one, "t", RECORDS, 2, acks=1)
+    sound = content(one, "t")
+    assert until(lambda: content(cluster[2], "t") == sound)
+    flip(one, "t", RECORDS, PAYLOAD)
+    time.sleep(1)  # a broker trusts what it has just written
+    three.start(30)
+    check("the leader repairs the batch", until(lambda: content(one, "t") == sound, 30))
+    check("kcat reads every record", reads(cluster, "t", range(3 * RECORDS)))
 
 
 def test_truncation(cluster, check):
