@@ -3,7 +3,9 @@
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "storage/dir/opening.h"
+#include "storage/dir/pledge.h"
 #include "storage/integrity/aside.h"
+#include "storage/manifest/check.h"
 
 struct shelf shelf;
 
@@ -103,6 +105,18 @@ open_logs(struct st_opening all[SHELF_LOGS])
 	}
 }
 
+/* As a broker does with the operator's consent. */
+static void
+accept_loss(int log)
+{
+	struct st_missing m;
+
+	if (!st_dir_missing(shelf.dir, rk_lit("t"), log, &m))
+		return;
+	st_pledge_break(shelf.dir, "a log is incomplete");
+	st_dir_give_up(shelf.dir, rk_lit("t"), log);
+}
+
 int64_t
 shelf_start(void)
 {
@@ -115,8 +129,10 @@ shelf_start(void)
 	shelf_use_buffers(shelf.buffers);
 	rk_assert(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how) == RK_OK);
 	st_dir_journal(shelf.dir, shelf.journal_bytes);
-	for (int i = 0; i < SHELF_LOGS; i++)
+	for (int i = 0; i < SHELF_LOGS; i++) {
+		accept_loss(i);
 		all[i] = (struct st_opening){ shelf.dir, rk_lit("t"), i, how.clean, &shelf.rules, NULL, RK_OK };
+	}
 	open_logs(all);
 	for (int i = 0; i < SHELF_LOGS; i++) {
 		struct shelved *s = &shelf.at[i];

@@ -6,6 +6,7 @@
  * or deleted; no start takes the journal for damaged, or reports a loss after a kill on a sound disk; a start that
  * lacks such a record after damage reports a loss, and saves the stable records that follow the damage; when the disk
  * rests, every watcher has heard of everything. */
+#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 #include "tests/sim/world/limits.h"
 #include "tests/sim/world/resume.h"
@@ -215,6 +216,8 @@ history(uint64_t seed, bool direct)
 	for (int i = 0; i < STEPS; i++) {
 		int64_t what = below(100);
 		int log = (int)below(SHELF_LOGS);
+		for (int k = 0; k < SHELF_LOGS; k++) /* as a broker does, so that the manifest lists the segments */
+			st_log_claim(shelf.at[k].log);
 		if (what < 40)
 			append(log, (uint32_t)below(2000));
 		else if (what < 50)
