@@ -829,6 +829,43 @@ START_TEST(an_election_without_proof_is_unclean)
 }
 END_TEST
 
+/* The log has the leader epoch 0 up to offset 5, and then this one. */
+static void
+report_branch(int32_t broker, int32_t leader_epoch, int64_t high, int64_t end)
+{
+	struct kp_partition_record p = now("t", 0);
+	struct kp_report_log_ends_req_partitions_epochs epochs[] = { { leader_epoch, 5, 0 }, { 0 } };
+	struct kp_report_log_ends_req_partitions part = { .topic_id = p.topic_id, .leader_epoch = p.leader_epoch,
+		.trust = META_LOG_CRASHED, .end_offset = end, .high_watermark = high, .epochs = { epochs, 2 } };
+	struct kp_report_log_ends_res res = { 0 };
+
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 }, { 0 } }, &res);
+	ck_assert_int_eq(res.error_code, 0);
+}
+
+/* Broker 2 was away when the branch of epoch 1 was dropped. Broker 1 has crashed before it stored its high watermark.
+ * Broker 3 continues that log. In the last case, broker 2 has only an uncommitted marker of a stop that was undone. */
+START_TEST(a_dropped_branch_does_not_replace_copied_records)
+{
+	enum { DROP_EPOCH = 100, CLOSING_EPOCH = 200, PROMOTED_EPOCH = 3000000 };
+
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "1");
+	isr_is("t", 0, IDS(1));
+	struct kp_partition_record p = now("t", 0);
+	p.leader_epoch = PROMOTED_EPOCH;
+	*(_i == 0 ? &p.truncation_epoch : _i == 1 ? &p.restore_epoch : &p.unclean_epoch) = DROP_EPOCH;
+	meta_plan_add(&t_plan, KP_PARTITION_RECORD, &p);
+	for (int32_t id = 3; id >= 1; id--)
+		meta_fence_broker(&t_plan, id);
+	for (int32_t id = 1; id <= 3; id++)
+		register_reporting(id, 100);
+	report_branch(1, 2, 5, 20);
+	report_branch(3, 2, 5, 21);
+	report_branch(2, _i < 2 ? 1 : CLOSING_EPOCH, _i < 2 ? 9 : 5, 9);
+	ck_assert_int_ne(now("t", 0).leader, 2);
+}
+END_TEST
+
 /* It may have acknowledged records that no other replica has. */
 START_TEST(only_an_operator_replaces_an_offline_last_leader)
 {
@@ -1064,6 +1101,7 @@ main(void)
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
 	tcase_add_test(c, a_raise_repeats_the_election);
 	tcase_add_test(c, an_election_without_proof_is_unclean);
+	tcase_add_loop_test(c, a_dropped_branch_does_not_replace_copied_records, 0, 3);
 	tcase_add_test(c, only_an_operator_replaces_an_offline_last_leader);
 	tcase_add_test(c, balancing_does_not_spin_on_elections_that_wait);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);

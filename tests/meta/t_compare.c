@@ -170,7 +170,7 @@ verdict(const struct meta_contender *replica, enum meta_await await, int32_t unc
 			continue;
 		log[i] = *all[i].log;
 		log[i].current = log[i].epoch[0].epoch == LAST_EPOCH;
-		log[i].before_unclean = log[i].epochs > 0 && log[i].epoch[0].epoch < unclean_epoch;
+		log[i].age = log[i].epochs > 0 && log[i].epoch[0].epoch < unclean_epoch ? META_BEFORE_DROP : META_AFTER_DROP;
 		all[i].log = &log[i];
 	}
 	if (!all[0].live)

@@ -182,8 +182,7 @@ had_more(const struct election *e, const struct meta_log_report *log)
 }
 
 /* True if the replica has every committed record of the other one. After a fork, at most one branch has any, and the
- * last leader was on that branch. The exception is a branch that an unclean election has dropped: its high watermark
- * proves nothing. */
+ * last leader was on that branch. The exception is a branch that was dropped. */
 static bool
 has_commits_of(const struct meta_contender *c, const struct meta_contender *peer)
 {
@@ -191,9 +190,11 @@ has_commits_of(const struct meta_contender *c, const struct meta_contender *peer
 
 	if (meta_log_covers(log, other))
 		return true;
-	if (log->epochs > 0 && other->epochs > 0 && log->before_unclean != other->before_unclean)
-		return other->before_unclean;
-	if (log->before_unclean && !c->electable && peer->electable)
+	if (log->epochs > 0 && log->age == META_AFTER_DROP && other->age == META_BEFORE_DROP)
+		return true;
+	if (other->epochs > 0 && other->age == META_AFTER_DROP && log->age == META_BEFORE_DROP)
+		return false;
+	if (log->age != META_AFTER_DROP && !c->electable)
 		return false;
 	if (log->high >= other->end)
 		return true;

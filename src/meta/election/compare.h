@@ -25,6 +25,13 @@ enum meta_log_trust {
 	META_LOG_TRUSTED, /* it started after a clean shutdown, or has since been in the ISR under a leader */
 };
 
+/* An unclean election, a restore and a mirror's truncation each drop a branch, whose high watermark then proves nothing. */
+enum meta_log_age {
+	META_AFTER_DROP, /* the log has a record from after the latest of them, or no record */
+	META_MAYBE_BEFORE_DROP,
+	META_BEFORE_DROP,
+};
+
 enum { META_REPORT_EPOCHS = 4 };
 
 struct meta_log_report {
@@ -38,8 +45,8 @@ struct meta_log_report {
 	/* The last leader epochs that have records, the newest first. None begins below the log start. */
 	struct kp_epoch epoch[META_REPORT_EPOCHS];
 	/* The controller derives these from the partition's record. */
-	bool current;        /* the log has records of the partition's last leader */
-	bool before_unclean; /* it has records, and all of them precede the latest unclean election */
+	bool current; /* the log has records of the partition's last leader */
+	enum meta_log_age age;
 };
 
 struct meta_contender {

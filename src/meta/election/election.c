@@ -330,6 +330,16 @@ log_of(const struct work *w, int32_t id)
 	return report_of(w, id, false);
 }
 
+/* Records that a mirror or a restore has copied keep their epochs, which do not tell when they were copied. */
+static enum meta_log_age
+age_of(const struct kp_partition_record *r, int32_t last_epoch)
+{
+	if (last_epoch < r->unclean_epoch && !kp_history_promoted(last_epoch, r->leader_epoch))
+		return META_BEFORE_DROP;
+	return last_epoch < rk_max(r->unclean_epoch, rk_max(r->restore_epoch, r->truncation_epoch)) ? META_MAYBE_BEFORE_DROP
+	    : META_AFTER_DROP;
+}
+
 static const struct meta_log_report *
 contending_log(const struct work *w, int32_t id)
 {
@@ -343,7 +353,7 @@ contending_log(const struct work *w, int32_t id)
 	/* A leader ends a mirror's transactions with markers in its closing epoch. */
 	log->current = log->epochs > 0
 	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == kp_history_closing_epoch(led_epoch));
-	log->before_unclean = log->epochs > 0 && log->epoch[0].epoch < w->old->unclean_epoch;
+	log->age = log->epochs > 0 ? age_of(w->old, log->epoch[0].epoch) : META_AFTER_DROP;
 	return log;
 }
 
@@ -379,11 +389,11 @@ elect_by_logs(struct work *w, int32_t first_id)
 	w->verdict = meta_compare_logs(all, count, first,
 	    w->how->election == META_UNCLEAN ? META_AWAIT_NONE : w->unclean ? META_AWAIT_LIVE : META_AWAIT_ALL);
 	w->unclean_won |= w->verdict.unproven;
-	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. Records that an unclean
-	 * election has dropped may have been committed. */
+	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. Records that were
+	 * dropped may have been committed. */
 	for (int32_t i = 0; i < count; i++)
 		w->unclean_won |= all[i].id == w->verdict.leader && !all[i].electable
-		    && (w->verdict.lacking >= 0 || (all[i].log != NULL && all[i].log->before_unclean));
+		    && (w->verdict.lacking >= 0 || (all[i].log != NULL && all[i].log->age != META_AFTER_DROP));
 	w->unclean_won &= w->verdict.leader >= 0;
 	return w->verdict.leader;
 }
