@@ -210,7 +210,7 @@ on_epoch_ends(struct mirror_fetcher *f, const struct kp_offset_for_leader_epoch_
 				continue;
 			p->history.reported = (int32_t)rk_min(o->history, p->source_epoch);
 			p->history.has_epoch = o->has_epoch;
-			mirror_on_epoch_end(p, o->leader_epoch, o->end_offset, o->producers);
+			mirror_on_epoch_end(p, (struct kp_tip){ o->leader_epoch, o->end_offset, o->epoch_id }, o->producers);
 		}
 }
 

@@ -458,15 +458,20 @@ is_ready(struct mirror_partition *p)
 }
 
 void
-mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end, struct rk_str producers)
+mirror_on_epoch_end(struct mirror_partition *p, struct kp_tip source, struct rk_str producers)
 {
 	int64_t shared = core_end(p->at);
 	enum rk_err err = RK_OK;
 
-	if (end < 0 || epoch < 0) /* a log in an old message format has no epochs */
+	if (source.epoch == last_epoch(p) && p->at->log != NULL
+	    && kp_ids_differ(source.id, st_log_epoch_id(p->at->log, source.epoch))) {
+		mirror_fail_replaced(p, "it has used a leader epoch again for other records");
+		return;
+	}
+	if (source.end < 0 || source.epoch < 0) /* a log in an old message format has no epochs */
 		p->anonymous = true;
 	else
-		err = shared_end(p, epoch, end, &shared);
+		err = shared_end(p, source.epoch, source.end, &shared);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 		return;

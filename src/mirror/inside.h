@@ -9,9 +9,11 @@
 #ifndef MIRROR_INSIDE_H
 #define MIRROR_INSIDE_H
 #include "base/say.h"
+#include "protocol/history.h"
 #include "src/core/observers.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/truncation.h"
+#include "protocol/history.h"
 #include "src/mirror/mirror.h"
 #include "src/mirror/status.h"
 
@@ -256,7 +258,7 @@ void mirror_on_incomparable(struct mirror_partition *, const char *cause); /* fa
 void mirror_on_start(struct mirror_partition *, int64_t offset);
 int32_t mirror_epoch_to_compare(const struct mirror_partition *);
 int64_t mirror_producers_below(const struct mirror_partition *); /* where the log may begin anew; 0: it continues */
-void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end, struct rk_str producers);
+void mirror_on_epoch_end(struct mirror_partition *, struct kp_tip source, struct rk_str producers);
 
 /* --- match.c. Both batches must be whole. Their CRCs may be wrong. */
 enum mirror_match { MATCH_DIFFERENT, MATCH_UNKNOWN, MATCH_SAME };

@@ -110,6 +110,30 @@ def test_restored_source(east, west, check, copy):
     becomes(check, "the deleted topic is copied again", lambda: west.c.end("t"), 8)
 
 
+def test_restored_source_without_comparable_records(east, west, check):
+    """The source reuses an epoch and its offsets, and deletes those records before the mirror returns."""
+    def write_in_a_new_epoch(value):
+        east[1].kill()
+        assert east.start()
+        east.c = east[1].conn(90)
+        produce(east, value, 3)
+
+    succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
+    produce(east, b"shared", 3)
+    restart(east, lambda data: sh("cp", "-a", data, "backup"))
+    write_in_a_new_epoch(b"lost")
+    assert until(lambda: west.c.end("t") == 6, 30)
+    succeeds(act(west, "--pause"))
+    restart(east, lambda data: (shutil.rmtree(data), shutil.move("backup", data)))
+    write_in_a_new_epoch(b"other")
+    produce(east, b"later", 2)
+    east.c.delete_records("t", {0: 6})
+    act(west, "--resume")
+    becomes(check, "the partition fails", lambda: state(west), ("FAILED", "topic_recreated"))
+    check("the log names the evidence", "used a leader epoch again" in west[1].words())
+    check.equal("the histories are not mixed", west.c.end("t"), 6)
+
+
 def tier(west, end):
     succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "remote.storage.enable=true,local.retention.ms=1"))
     assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end, 60)

@@ -28,6 +28,7 @@ add_history(const struct core_partition *p, int32_t asked, part_out *o)
 	o->history = core_mirror_history(p);
 	o->has_epoch = p->log != NULL && asked >= 0 && st_log_epoch_end(p->log, asked, &epoch, &end) == RK_OK
 	    && epoch == asked;
+	o->epoch_id = o->has_epoch ? st_log_epoch_id(p->log, asked) : 0;
 }
 
 static void

@@ -50,14 +50,14 @@ __wrap_core_mirror_append(struct core_partition *p, const uint8_t *batches, uint
 }
 
 void
-__wrap_mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end, struct rk_str producers)
+__wrap_mirror_on_epoch_end(struct mirror_partition *p, struct kp_tip source, struct rk_str producers)
 {
 	p->accept_loss |= cl_bug_is(CL_BUG_MIRROR_TRUNCATE);
 	if (cl_bug_is(CL_BUG_MIRROR_DIVERGE)) {
-		__real_mirror_on_epoch_end(p, p->source_epoch, MIRROR_OFFSET_MAX, producers);
+		__real_mirror_on_epoch_end(p, (struct kp_tip){ p->source_epoch, MIRROR_OFFSET_MAX, 0 }, producers);
 		p->probe = -1;
 	} else {
-		__real_mirror_on_epoch_end(p, epoch, end, producers);
+		__real_mirror_on_epoch_end(p, source, producers);
 	}
 }
 
