@@ -13,7 +13,6 @@
 #include "src/core/observers.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/truncation.h"
-#include "protocol/history.h"
 #include "src/mirror/mirror.h"
 #include "src/mirror/status.h"
 

@@ -155,6 +155,10 @@ static const struct {
 	{ "both branches are older", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { TRUNK } } },
 	{ "the winner has no branch", 1, { { ELR, TRUNK }, { FORK(1, 9, 9) }, { TRUNK } } },
 	{ "a snapshot of the dropped branch", 0, { { FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
+	{ "the same if both branches are older", WAITS, { { ELR, FORK(2, 5, 20) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
+	{ "an empty log on the dropped branch", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { EMPTY(CRASHED, 9) } } },
+	{ "in place of an incomplete member", WAITS,
+	    { { ELR, REPORT(LOST, 2, 5, 5, 6, .incomplete = true) }, { FORK(3, 9, 9) }, { FORK(2, 5, 6) } } },
 };
 
 static struct meta_verdict

@@ -72,7 +72,7 @@ may_read(struct fetch *f, struct rk_uuid id, struct rk_str name)
 {
 	struct api_call *c = f->call;
 
-	if (f->barred || f->repairs || api_free(c))
+	if (f->barred || api_free(c))
 		return !f->barred;
 	if (c->head.version >= 13) {
 		const struct core_topic *t = core_topic_of(c->shared->core, id);

@@ -1,7 +1,7 @@
 /* repair.c - fetches damaged ranges from other replicas: see scrub.h.
  *
  * A sweep tries every damaged range with every other replica, those in the ISR first. Uncommitted batches are
- * fetched too, because their commit may wait for the repair. Their leader epochs show whether they are the same records.
+ * fetched only for a range that is not committed here, because its commit may wait for the repair.
  * The replica keeps its role meanwhile, because it loses no sound record: two replicas that are damaged in different
  * places repair each other. While damage remains, sweeps repeat with a growing pause. */
 #include "base/logging/rare.h"
@@ -203,7 +203,8 @@ core_repair_request(struct core *c, struct rk_arena *arena, struct kp_fetch_req 
 	topic->partitions.len = 1;
 	q->topics.at = topic;
 	q->topics.len = 1;
-	q->replica_id = CORE_REPAIR_REPLICA;
+	const struct core_partition *p = core_scrub_partition(c, place);
+	q->replica_id = p != NULL && r->range.end_offset > p->high ? CORE_REPAIR_REPLICA : -1;
 	q->max_wait_ms = WAIT_MS;
 	q->min_bytes = 1;
 	q->max_bytes = FETCH_BYTES;

@@ -13,7 +13,7 @@
 struct kp_fetch_req;
 struct kp_fetch_res;
 
-/* The replica ID of that request, with which Kafka too reads to the end of the log. We require ClusterAction for that. */
+/* With this replica ID, the request reads to the end of the log, as in Kafka. We require ClusterAction for that. */
 enum { CORE_REPAIR_REPLICA = -3 };
 
 /* due is called from the loop when core_repair_request may have a request. */

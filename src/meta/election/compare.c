@@ -66,7 +66,7 @@ is_better(const struct meta_log_report *log, const struct meta_log_report *other
 }
 
 /* A replica that is not electable may be on a branch that was dropped. It replaces a candidate only if it continues the
- * candidate's log, or has committed records of a later epoch. */
+ * candidate's log, or has committed records of a later epoch that were not dropped. */
 static bool
 supersedes(const struct meta_log_report *log, const struct meta_log_report *candidate)
 {
@@ -75,7 +75,8 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 	if (candidate->epochs == 0)
 		return candidate->end == 0 || log->high > candidate->end;
 	return log->epochs > 0 && (meta_log_covers(log, candidate)
-	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_beyond(log, candidate)));
+	    || (log->age == META_AFTER_DROP && log->epoch[0].epoch > candidate->epoch[0].epoch
+		&& commits_beyond(log, candidate)));
 }
 
 static bool
@@ -181,36 +182,35 @@ had_more(const struct election *e, const struct meta_log_report *log)
 	return -1;
 }
 
-/* True if the replica has every committed record of the other one. After a fork, at most one branch has any, and the
- * last leader was on that branch. The exception is a branch that was dropped. */
+/* True if the log has every committed record of the other one. After a fork, at most one branch has any, and the last
+ * leader was on that branch. The exception is a branch that was dropped, to which even a member's disk may have been
+ * rolled back. */
 static bool
-has_commits_of(const struct meta_contender *c, const struct meta_contender *peer)
+has_commits_of(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	const struct meta_log_report *log = c->log, *other = peer->log;
-
 	if (meta_log_covers(log, other))
 		return true;
-	if (log->epochs > 0 && log->age == META_AFTER_DROP && other->age == META_BEFORE_DROP)
+	if (log->age != META_AFTER_DROP)
+		return false;
+	if (log->epochs > 0 && other->age == META_BEFORE_DROP)
 		return true;
-	if (other->epochs > 0 && other->age == META_AFTER_DROP && log->age == META_BEFORE_DROP)
-		return false;
-	if (log->age != META_AFTER_DROP && !c->electable)
-		return false;
 	if (log->high >= other->end)
 		return true;
 	return !meta_log_covers(other, log) && (log->current || (commits_more(log, other) && !commits_more(other, log)));
 }
 
-/* Proofs 2 and 3 of compare.h. A third log can show which of two branches is committed. */
+/* Proofs 2 and 3 of compare.h. A third log can show which of two branches is committed, unless it is an empty one that
+ * may be on either. */
 static bool
 has_all_commits(const struct election *e, const struct meta_contender *best)
 {
 	int32_t witnesses = 0, doubts = 0;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
-		bool proven = c->log == NULL;
+		bool proven = c->log == NULL || has_commits_of(best->log, c->log);
 		for (const struct meta_contender *w = e->begin; w < e->end && !proven; w++)
-			proven = w->log != NULL && has_commits_of(best, w) && has_commits_of(w, c);
+			proven = w->log != NULL && (w->log->epochs > 0 || w->electable) && has_commits_of(best->log, w->log)
+			    && has_commits_of(w->log, c->log);
 		if (!proven && c->electable && commits_more(c->log, best->log))
 			return false;
 		witnesses += proven && is_witness(c);
@@ -340,6 +340,9 @@ meta_replace_incomplete(const struct meta_contender *all, int32_t count, const s
 	if (best == NULL)
 		return meta_verdict_wait(META_WAIT_SEGMENTS, incomplete->id);
 	best = best_successor(&e, best);
+	for (const struct meta_contender *c = e.begin; c < e.end; c++)
+		if (c->live && c->log != NULL && commits_beyond(c->log, best->log) && !has_commits_of(best->log, c->log))
+			return meta_verdict_wait(META_WAIT_FORK, best->id);
 	if ((broker = had_more(&e, best->log)) >= 0)
 		return meta_verdict_wait(META_WAIT_COPY, broker);
 	return (struct meta_verdict){ .leader = best->id, .lacking = incomplete->id };

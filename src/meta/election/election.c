@@ -334,7 +334,7 @@ log_of(const struct work *w, int32_t id)
 static enum meta_log_age
 age_of(const struct kp_partition_record *r, int32_t last_epoch)
 {
-	if (last_epoch < r->unclean_epoch && !kp_history_promoted(last_epoch, r->leader_epoch))
+	if (last_epoch < r->unclean_epoch && !kp_history_promoted(r->unclean_epoch, r->leader_epoch))
 		return META_BEFORE_DROP;
 	return last_epoch < rk_max(r->unclean_epoch, rk_max(r->restore_epoch, r->truncation_epoch)) ? META_MAYBE_BEFORE_DROP
 	    : META_AFTER_DROP;
