@@ -25,7 +25,7 @@ enum meta_log_trust {
 	META_LOG_TRUSTED, /* it started after a clean shutdown, or has since been in the ISR under a leader */
 };
 
-/* An unclean election, a restore and a mirror's truncation each drop a branch, whose high watermark then proves nothing. */
+/* An unclean election, a restore and a mirror's truncation each drop a branch, whose high watermark proves nothing. */
 enum meta_log_age {
 	META_AFTER_DROP, /* the log has a record from after the latest of them, or no record */
 	META_MAYBE_BEFORE_DROP,
