@@ -15,13 +15,6 @@ owner_of(const struct api_call *c, struct rk_str topic)
 	    : tenant_of_resource(c->shared->tenants, topic);
 }
 
-bool
-api_tenant_is_full(const struct api_call *c, const struct core_partition *p)
-{
-	return tenant_at_limit(owner_of(c, p->topic->name), TENANT_STORAGE)
-	    || (p->log != NULL && st_log_rolled_above_bound(p->log));
-}
-
 static struct rk_str
 storage_refusal(struct api_call *c, struct tenant *t)
 {

@@ -47,7 +47,6 @@ api_pace_is_lifted(const struct rk_env *env)
 }
 
 /* --- Limits */
-bool api_tenant_is_full(const struct api_call *, const struct core_partition *);
 /* A partition that is added to a transaction gets a marker, which no limit refuses. These two decide before that.
  * On the leader: why a new batch of this producer would be refused; null if it would not. */
 struct rk_str api_tenant_refusal(struct api_call *, struct core_partition *, int64_t producer_id);

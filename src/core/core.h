@@ -327,7 +327,6 @@ struct core_append {
 	int64_t wall_ms;
 	const struct core_prescanned *prescanned; /* NULL: no network thread has checked the batch */
 	bool checked;  /* before (early.h): what is below says with what result */
-	uint64_t fill; /* of core_fill; 0: all of it is still to be written */
 	/* out */
 	enum rk_err err;
 	bool converted;        /* it was compressed anew */

@@ -394,7 +394,7 @@ st_log_settle(struct st_log *l)
 	struct st_segment *s = st_log_active(l);
 
 	rk_assert(l->sync == NULL || !l->hot->settling);
-	st_log_unfill(l);
+	st_log_retry_cut(l);
 	enum rk_err err = l->hot->excess ? RK_NO_SPACE : st_segment_finish(l, s);
 	if (err == RK_OK)
 		err = st_segment_trim(l, s);

@@ -104,16 +104,6 @@ rk_must_use enum rk_err st_log_append(struct st_log *, uint8_t *batches, uint32_
 /* True: an append would now wait for the disk, because Linux has evicted the page in which the log ends. */
 bool st_log_end_is_cold(const struct st_log *);
 void st_log_prefetch_end(const struct st_log *); /* then: reads that page in the background */
-/* Brings in a long batch without holding up the thread: each call writes another part of it to where the next append
- * goes, and answers whether there is more to do. *ticket begins as 0. Nothing is appended: that is st_log_append's,
- * which has little left to write when st_log_filled came right before it. Then, or when it is not to be appended after
- * all, comes st_log_fill_over. Who finds st_log_filling had better wait: another append takes the place, and all begins
- * anew, but not for ever. */
-rk_must_use bool st_log_fill(struct st_log *, const uint8_t *batch, uint32_t len, int64_t now_ms, uint64_t *ticket);
-/* A batch with another ticket is on its way in. It says so only for so long: somebody may have given up. */
-bool st_log_filling(struct st_log *, uint64_t ticket);
-void st_log_filled(struct st_log *, uint64_t ticket);
-void st_log_fill_over(struct st_log *, uint64_t ticket);
 /* Appends batches that carry their offsets and epochs already, verbatim (a follower). The first must be
  * at st_log_end or later (a gap left by compaction). */
 rk_must_use enum rk_err st_log_append_as_is(struct st_log *, const uint8_t *batches, uint32_t len, int64_t now_ms);

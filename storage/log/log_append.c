@@ -9,7 +9,7 @@
 #include "storage/log/retired.h"
 #include "protocol/batch.h"
 
-enum { SNAPSHOT_EVERY = 64 << 20, PART = 256 << 10, TRIES = 4, WAITS = 32 };
+enum { SNAPSHOT_EVERY = 64 << 20 };
 
 static void
 recent(struct st_log *l, const struct st_segment *s, const uint8_t *b, uint32_t pos, uint32_t len)
@@ -24,20 +24,15 @@ recent(struct st_log *l, const struct st_segment *s, const uint8_t *b, uint32_t 
 		.len = len};
 }
 
-/* A failed write leaves nothing behind, or excess, or the log is broken. Of a batch that was filled in only the head is
- * missing. */
+/* A failed write leaves nothing behind, or excess, or the log is broken. */
 static enum rk_err
 write_out(struct st_log *l, struct st_segment *s, const uint8_t *p, uint32_t len)
 {
-	bool filled = l->hot->fill.taken;
-
 	rk_assert(len > 0 && p != NULL);
-	rk_assert(!filled || (l->hot->fill.len == len && l->hot->fill.done == len));
-	enum rk_err err = filled ? RK_NOT_FOUND : st_tail_append(l, p, len);
+	enum rk_err err = st_tail_append(l, p, len);
 	if (err != RK_NOT_FOUND)
 		return err;
-	err = rk_file_write(s->log, s->bytes, p, filled ? KP_BATCH_HEAD : len);
-	memset(&l->hot->fill, 0, sizeof l->hot->fill);
+	err = rk_file_write(s->log, s->bytes, p, len);
 	if (err == RK_OK)
 		return RK_OK;
 	enum rk_err cut = st_log_cut_excess(l);
@@ -169,7 +164,7 @@ roll_for(struct st_log *l, int64_t first, int64_t last)
 	enum rk_err err = st_tail_before_roll(l, false);
 	if (err != RK_OK)
 		return err;
-	st_log_unfill(l);
+	st_log_retry_cut(l);
 	return begin_segment(l, base);
 }
 
@@ -220,8 +215,7 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 	int64_t end = l->end;
 
 	rk_assert(p != NULL && len > 0 && l->hot != NULL);
-	if (!h->fill.taken)
-		st_log_unfill(l);
+	st_log_retry_cut(l);
 	if (h->excess) {
 		st_dir_refused(l->dir);
 		return RK_NO_SPACE;
@@ -286,74 +280,6 @@ st_log_append(struct st_log *l, uint8_t *batches, uint32_t len, int32_t leader_e
 	return err;
 }
 
-/* Makes the place for it. */
-static enum rk_err
-begin_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, uint64_t *ticket)
-{
-	int64_t last = l->end + kp_batch_last_delta(b);
-
-	rk_assert(len > KP_BATCH_HEAD && (*ticket & 0xff) < TRIES);
-	st_log_unfill(l);
-	if (l->hot->excess)
-		return RK_NO_SPACE;
-	st_log_unsettle(l);
-	enum rk_err err = must_roll(l, st_log_active(l), len, last, kp_batch_max_ms(b), now_ms) ? roll_for(l, l->end, last)
-											       : RK_OK;
-	if (err != RK_OK)
-		return err;
-	*ticket = rk_chance(st_log_env(l)) << 8 | ((*ticket & 0xff) + 1);
-	l->hot->fill.ticket = *ticket;
-	l->hot->fill.len = len;
-	l->hot->fill.done = KP_BATCH_HEAD;
-	return RK_OK;
-}
-
-bool
-st_log_filling(struct st_log *l, uint64_t ticket)
-{
-	struct st_hot *h = l->hot;
-
-	rk_assert(l->magic == ST_LOG_MAGIC);
-	return h != NULL && h->fill.ticket != 0 && h->fill.ticket != ticket
-	       && h->fill.waits++ < WAITS * (h->fill.len / PART + 1);
-}
-
-bool
-st_log_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, uint64_t *ticket)
-{
-	if (ready(l) != RK_OK || l->rules->preallocate || st_log_unbuffer(l) != RK_OK)
-		return false; /* the append says why, or writes it all */
-	if ((*ticket == 0 || l->hot->fill.ticket != *ticket)
-	    && ((*ticket & 0xff) == TRIES || begin_fill(l, b, len, now_ms, ticket) != RK_OK))
-		return false;
-	struct st_segment *s = st_log_active(l);
-	uint32_t done = l->hot->fill.done, n = (uint32_t)rk_min(len - done, PART);
-	rk_assert(l->hot->fill.len == len && done < len);
-	if (rk_file_write(s->log, s->bytes + (uint64_t)done, b + done, n) != RK_OK) {
-		st_log_unfill(l);
-		return false;
-	}
-	l->hot->fill.done = done + n;
-	st_durable_written(s, ST_FILE_RECORDS);
-	return l->hot->fill.done < len;
-}
-
-void
-st_log_filled(struct st_log *l, uint64_t ticket)
-{
-	if (l->hot == NULL || ticket == 0 || l->hot->fill.ticket != ticket || l->hot->fill.done < l->hot->fill.len)
-		return;
-	l->hot->fill.taken = true;
-}
-
-void
-st_log_fill_over(struct st_log *l, uint64_t ticket)
-{
-	rk_assert(l->magic == ST_LOG_MAGIC);
-	if (l->hot != NULL && ticket != 0 && l->hot->fill.ticket == ticket)
-		st_log_unfill(l);
-}
-
 enum rk_err
 st_log_append_as_is(struct st_log *l, const uint8_t *batches, uint32_t len, int64_t now_ms)
 {
@@ -384,7 +310,7 @@ st_log_leap(struct st_log *l, int64_t offset)
 	rk_assert(offset > l->end);
 	if (err != RK_OK)
 		return err;
-	st_log_unfill(l);
+	st_log_retry_cut(l);
 	if (l->hot->excess)
 		return RK_NO_SPACE;
 	err = begin_segment(l, offset);

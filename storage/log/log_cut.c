@@ -62,7 +62,7 @@ lower(struct st_log *l, int64_t offset)
 
 	if (err == RK_OK)
 		err = st_verify_now(l);
-	st_log_unfill(l);
+	st_log_retry_cut(l);
 	l->hot->aborted_end = INT64_MAX; /* until the producers are reloaded, the lines that go leave no open transaction */
 	st_durable_truncate(l, offset);
 	l->end = rk_min(l->end, offset);
@@ -151,7 +151,7 @@ rename_aside(struct st_log *l, uint32_t first)
 		err = st_verify_now(l);
 	if (err != RK_OK)
 		return finish(l, err);
-	st_log_unfill(l);
+	st_log_retry_cut(l);
 	for (; kept > first && synced == RK_OK; kept--) {
 		struct st_segment *s = &l->hot->seg[kept - 1];
 		if (s->bytes == 0)

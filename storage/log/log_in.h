@@ -190,12 +190,6 @@ struct st_hot {
 	int64_t jitter_ms;
 	struct st_commit_log commit;
 	struct st_checkpoint_log checkpoint;
-	struct {                         /* a long batch that comes in part by part (log_append.c) */
-		uint64_t ticket;         /* 0: there is none */
-		uint32_t len, done;
-		uint32_t waits;          /* how often others were told to wait for it */
-		bool taken;              /* the append under way is its own */
-	} fill;
 	struct {                         /* log_tail.c */
 		int64_t period_ms;       /* the start of the period in which appended bytes are counted */
 		uint64_t period_bytes;
@@ -449,9 +443,9 @@ void st_log_forget_checks(struct st_log *); /* the log's files change: nothing i
 
 /* --- segment_trim.c */
 rk_must_use enum rk_err st_log_cut_excess(struct st_log *);
-/* The active segment ends where its last batch does: what was written behind it for st_log_fill, or by a failed
- * append, goes. If hot->excess is set afterwards the disk is too full for that, and nothing may be appended. */
-void st_log_unfill(struct st_log *);
+/* Cuts off what a failed append has left. If hot->excess is still set, the disk is too full for that, and nothing may
+ * be appended. */
+void st_log_retry_cut(struct st_log *);
 
 /* --- log_state.c: epochs and producers on disk */
 /* Writes <end>.snapshot (and .batches), unsynced: a torn one is found out by its CRC. Keeps those of segment

@@ -104,7 +104,7 @@ st_log_roll(struct st_log *l, int64_t base)
 	char path[PATH_MAX];
 
 	rk_assert(s->bytes > 0 && base >= l->end);
-	st_log_unfill(l);
+	st_log_retry_cut(l);
 	if (l->hot->excess)
 		return RK_NO_SPACE;
 	/* Kafka and earlier releases take every hole in a compacted log for the cleaner's: no end may be lost there. */

@@ -121,7 +121,7 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 {
 	struct st_segment *s = st_log_active(l);
 
-	rk_assert(s->log != NULL && l->hot->fill.ticket == 0);
+	rk_assert(s->log != NULL);
 	if (st_log_env(l)->tails == NULL)
 		return RK_NOT_FOUND;
 	sample_fan_out(l, len);

@@ -88,18 +88,10 @@ st_log_cut_excess(struct st_log *l)
 	return l->hot->excess ? RK_OK : err;
 }
 
-/* --- long batches, part by part
- *
- * The parts lie behind the last batch, where nobody reads. Their head is missing until the append, and is a hole until
- * then: a start after a crash finds zeros there and cuts them off. */
 void
-st_log_unfill(struct st_log *l)
+st_log_retry_cut(struct st_log *l)
 {
-	struct st_hot *h = l->hot;
-	bool any = h->fill.ticket != 0 || h->excess;
-
-	memset(&h->fill, 0, sizeof h->fill);
-	if (!any || st_log_broken(l))
+	if (!l->hot->excess || st_log_broken(l))
 		return;
 	enum rk_err err = st_log_cut_excess(l);
 	if (err != RK_OK)

@@ -35,7 +35,7 @@ damage(const struct st_evidence *e)
 		return b->short_file || b->headless || b->page_unwritten ? ST_LOSS_NONE : ST_LOSS_UNEXPLAINED;
 	if (b->intact_follows || b->segment_follows)
 		return ST_LOSS_BEFORE_INTACT;
-	/* The records of a long batch are written before its header, and never begin with a zero. */
+	/* Earlier releases wrote the records of a long batch before its header. They never begin with a zero. */
 	return b->short_file || (b->headless && b->body_written) || b->in_preallocation ? ST_LOSS_NONE : ST_LOSS_LAST_BATCH;
 }
 

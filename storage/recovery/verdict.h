@@ -4,7 +4,7 @@
  * may have been acknowledged. What an unfinished append looks like depends on how the last process ended:
  *
  *	kill -9        The files hold a prefix of what was written. The last segment may end inside a batch, in its
- *	               preallocated zeros, or with a long batch that has no header yet (st_log_fill).
+ *	               preallocated zeros, or with a long batch whose header an earlier release had not written yet.
  *	power failure  In addition, any unsynced page may end in zeros, and any segment may be too short.
  *
  * Whatever the bytes look like, records are lost if another file shows that the log had been longer. */

@@ -1112,6 +1112,20 @@ START_TEST(a_log_cools_and_warms)
 }
 END_TEST
 
+START_TEST(retention_rolls_while_the_log_is_being_closed)
+{
+	append(log_batch_of(3, 10, 1000), 1);
+	sync_all();
+	x.rules.delete_old = true;
+	x.rules.retention_ms = 1;
+	ck_assert(!st_log_cool(x.log));
+	(void)st_log_clean(x.log, 3, x.w.wall_ms);
+	while (!st_log_cool(x.log))
+		ck_assert_uint_gt(posix_pump(&x.w), 0);
+	ck_assert_int_eq(size_of("00000000000000000003.index"), 0);
+}
+END_TEST
+
 START_TEST(a_deleted_log_goes_away_later)
 {
 	struct st_log *l;
@@ -1210,6 +1224,7 @@ main(void)
 	tcase_add_loop_test(c, a_failed_sync_hides_no_aborted_transaction, 0, 2);
 	tcase_add_test(c, a_read_knows_about_where_it_ends);
 	tcase_add_test(c, a_log_cools_and_warms);
+	tcase_add_test(c, retention_rolls_while_the_log_is_being_closed);
 	tcase_add_test(c, a_deleted_log_goes_away_later);
 	tcase_add_test(c, flush_rules_begin_a_sync);
 	suite_add_tcase(s, c);

@@ -244,6 +244,21 @@ START_TEST(a_batch_that_lost_its_head_is_damage_where_others_follow)
 }
 END_TEST
 
+/* Earlier releases wrote the header of a long batch last. */
+START_TEST(a_last_batch_without_a_header_is_no_damage)
+{
+	static const char blank[61];
+
+	fill(3, 1);
+	int fd = open(file_of(LOG0), O_WRONLY);
+	ck_assert_int_eq(pwrite(fd, blank, sizeof blank, size_of(LOG0) / 3 * 2), sizeof blank);
+	close(fd);
+	scratch_crash();
+	all_there(20);
+	ck_assert(!x.dir->pledge_broken);
+}
+END_TEST
+
 START_TEST(what_is_behind_a_segment_that_is_gone_is_kept)
 {
 	x.rules.segment_bytes = 20000;
@@ -560,6 +575,7 @@ main(void)
 	tcase_add_test(c, segments_behind_a_damaged_one_go);
 	tcase_add_test(c, what_follows_damage_is_kept_a_torn_end_is_not);
 	tcase_add_test(c, a_batch_that_lost_its_head_is_damage_where_others_follow);
+	tcase_add_test(c, a_last_batch_without_a_header_is_no_damage);
 	tcase_add_test(c, what_is_behind_a_segment_that_is_gone_is_kept);
 	tcase_add_test(c, what_can_be_made_anew_is);
 	tcase_add_test(c, torn_indexes_are_believed_as_far_as_they_ascend);

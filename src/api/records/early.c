@@ -3,7 +3,6 @@
 #include "src/api/records/early.h"
 #include "base/limits/limit.h"
 #include "src/api/account.h"
-#include "src/api/steps.h"
 #include "src/api/tenant.h"
 #include "protocol/gen/produce.h"
 
@@ -11,8 +10,6 @@ enum {
 	LOOP_EFFORT = 64 << 10,  /* for one request */
 	LOOP_NS = 2000000, LOOP_PERIOD_MS = 10, /* for all requests together */
 	SLICE_EFFORT = 4 << 20,
-	PART_BYTES = 256 << 10,
-	BATCH_BYTES = 16 << 10,  /* a batch counts as this much at least, because it may create or open a log */
 	GROWTH_MAX = 32 << 20,   /* no further batch is checked once a request has grown by this much */
 	DEADLINE_MS = 30000,     /* the default of the clients' request.timeout.ms */
 };
@@ -45,88 +42,21 @@ check_slice(void *arg)
 	}
 }
 
-/* Refuses the batches that a limit has left unchecked, and decides how the others are written. */
+/* Refuses the batches that a limit has left unchecked. */
 static void
-conclude_checks(struct api_early *e)
+refuse_unchecked(struct api_early *e)
 {
 	struct rk_str why = e->growth >= GROWTH_MAX
 	    ? rk_lit("Recompression has enlarged the request's other batches by 32 MiB. Retry, or use the topic's "
 	    "compression.type in the producer.")
 	    : rk_lit("The request was not validated and recompressed within 30 s. Use the topic's compression.type in the "
 	    "producer, lower the topic's compression level, or raise the request_percentage quota.");
-	int64_t bytes = 0;
 
 	for (uint32_t i = 0; i < e->count; i++) {
 		const struct core_append *a = e->at[i] == NULL ? NULL : &e->at[i]->append;
 		if (a != NULL && (!a->checked || (a->err == RK_REQUEST_TIMED_OUT && a->message.len < 0)))
 			core_early_refuse(e->at[i], why);
-		bytes += a != NULL && a->err == RK_OK ? a->len : 0;
 	}
-	for (uint32_t i = 0; i < e->count && rk_limit_exceeded(PRODUCE_HUGE_BYTES, bytes); i++)
-		if (e->at[i] != NULL)
-			e->at[i]->write_ahead = true;
-	e->next = 0;
-}
-
-/* --- writing: one part of one batch at a time, round robin */
-
-/* The partition of the nth batch; NULL: it has gone. */
-static struct core_partition *
-partition(struct api_early *e, uint32_t n)
-{
-	struct api_call *c = e->call;
-	const struct kp_produce_req_topic_data *t = &e->req->topic_data.at[e->topic];
-	struct core_partition *p;
-
-	rk_assert(n >= e->first);
-	for (; n - e->first >= (uint32_t)t->partition_data.len; t++, e->topic++)
-		e->first += (uint32_t)t->partition_data.len;
-	n -= e->first;
-	return core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, t->partition_data.at[n].index, &p)
-		       == RK_OK ? p : NULL;
-}
-
-/* As core_fill. Recompression can make a batch much larger than its request, so the parts count too. */
-static bool
-fill_part(struct api_early *e, struct core_partition *p, struct core_early *one)
-{
-	bool more = core_fill(p, one);
-
-	if (one->append.fill != 0)
-		api_pace_bytes(e->call, rk_min(one->append.len, PART_BYTES));
-	return more;
-}
-
-static bool
-write_part(struct api_early *e)
-{
-	struct api_steps turn = { .call = e->call };
-
-	for (int64_t written = 0; e->next < e->count; e->next++) {
-		struct core_early *one = e->at[e->next];
-		if (written >= PART_BYTES || (one != NULL && one->write_ahead && !api_steps_more(&turn)))
-			return true;
-		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
-		if (p != NULL && !api_tenant_is_full(e->call, p) && fill_part(e, p, one))
-			return true;
-		written += p != NULL && one->write_ahead ? rk_max(one->append.len, BATCH_BYTES) : 0;
-	}
-	return false;
-}
-
-/* Whether there is more to write. */
-static bool
-fill(struct api_early *e)
-{
-	struct rk_env *env = e->call->shared->env;
-	int64_t began_ns = rk_now_ns(env);
-	bool more = write_part(e);
-	int64_t took_ns = rk_now_ns(env) - began_ns;
-
-	if (took_ns > 0)
-		e->task.account->charge(e->task.account, took_ns);
-	api_pace_charge(e->call, took_ns);
-	return more;
 }
 
 static void
@@ -134,28 +64,9 @@ release(struct api_early *e)
 {
 	rk_list_del(&e->link);
 	rk_timer_stop(e->call->shared->timers, &e->deadline);
-	api_job_cancel(&e->job);
 	rk_compute_forget(&e->task);
 	rk_account_drop(e->task.account);
 	e->task.account = NULL;
-}
-
-static void
-complete(struct api_early *e)
-{
-	release(e);
-	e->done(e);
-}
-
-static void
-fill_next(struct api_job *j)
-{
-	struct api_early *e = rk_of(j, struct api_early, job);
-
-	if (fill(e))
-		api_job_queue(j);
-	else
-		complete(e);
 }
 
 static void
@@ -164,9 +75,11 @@ ran(void *arg, enum rk_err err)
 	struct api_early *e = arg;
 
 	(void)err;
-	rk_timer_stop(e->call->shared->timers, &e->deadline);
-	conclude_checks(e);
-	fill_next(&e->job);
+	refuse_unchecked(e);
+	if (e->growth > 0) /* the request's own bytes are counted already */
+		api_pace_bytes(e->call, e->growth);
+	release(e);
+	e->done(e);
 }
 
 static void
@@ -223,8 +136,7 @@ early(struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t
 	if (kept == NULL)
 		return NULL;
 	*kept = e;
-	bool checked = !needs->late && !needs->bulk && check_on_loop(c->shared, kept, &needs->effort);
-	needs->late = !checked || core_filling(p, &kept->append);
+	needs->late = needs->late || needs->bulk || !check_on_loop(c->shared, kept, &needs->effort);
 	return kept;
 }
 
@@ -246,9 +158,8 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	int64_t bytes = 0;
 
 	e->call = c;
-	e->req = q;
 	e->at = NULL;
-	e->count = e->next = e->topic = e->first = 0;
+	e->count = e->next = 0;
 	if (q->acks < -1 || q->acks > 1)
 		return false; /* nothing of it will be appended */
 	for (int32_t i = 0; i < q->topic_data.len; i++)
@@ -277,7 +188,6 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	rk_list_add(&s->checking, &e->link);
 	e->waited = true;
 	e->growth = 0;
-	e->job = (struct api_job){ .call = c, .run = fill_next };
 	e->deadline = (struct rk_timer){ .at_ms = INT64_MAX, .fire = on_deadline };
 	rk_timer_set(s->timers, &e->deadline, rk_now(s->env) + DEADLINE_MS);
 	e->task = (struct rk_task){ .account = account, .fn = check_slice, .done = ran, .arg = e };

@@ -1,9 +1,8 @@
-/* early.h - the batches of a Produce request that take long (src/core/partition/early.h): a worker checks them, long
- * ones are written part by part, and the request waits. */
+/* early.h - the batches of a Produce request that take long (src/core/partition/early.h): a worker checks them, and
+ * the request waits. */
 #ifndef API_EARLY_H
 #define API_EARLY_H
 #include "base/compute/compute.h"
-#include "src/api/job.h"
 #include "src/api/handlers.h"
 #include "src/core/partition/early.h"
 
@@ -18,11 +17,8 @@ struct api_early {
 	struct rk_timer deadline;
 	int64_t growth;         /* bytes that recompression has added to the batches */
 	struct rk_list link; /* in api_shared's checking */
-	struct api_job job;  /* writes the batches in parts */
 	struct api_call *call;
-	const struct kp_produce_req *req;
-	uint32_t count, next; /* next: to be checked, and later to be written */
-	uint32_t topic, first; /* the topic that next was last found in, and the number of its first batch */
+	uint32_t count, next; /* next: to be checked */
 };
 /* True: done comes later. */
 rk_must_use bool api_early(struct api_early *, struct api_call *, const struct kp_produce_req *);

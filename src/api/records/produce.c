@@ -31,7 +31,6 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
  * disk gets this long at least. */
 enum { SYNC_MS = 1000 };
 /* Batches that were written ahead are appended quickly, but the first sync of each log takes time after the turn. */
-enum { FILLED_MAX = 64 };
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement, or for a confirmation of its refusal */
@@ -528,11 +527,9 @@ awaits_prefetch(struct produce *w, const struct kp_produce_req *q)
 static enum api_fate
 append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *res, struct produce *w)
 {
-	int32_t filled = 0;
-
 	for (; w->topic < q->topic_data.len; w->topic++, w->index = 0)
 		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
-			if (filled == FILLED_MAX || !api_steps_more(&w->steps))
+			if (!api_steps_more(&w->steps))
 				return api_steps_pause(&w->steps);
 			if (awaits_prefetch(w, q))
 				return api_steps_wait(&w->steps);
@@ -542,7 +539,6 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 			const struct api_verdict *v = w->verify.at == NULL ? NULL : &w->verify.at[n];
 			const struct core_early *early = w->early.at == NULL ? NULL : w->early.at[n];
 			const topic_in *t = &q->topic_data.at[i];
-			filled += early != NULL && early->write_ahead;
 			if (w->absent != NULL && w->absent[n].len > 0)
 				note_missed(c, t, o->index, w->absent[n], RK_UNKNOWN_TOPIC_OR_PARTITION);
 			struct core_partition *p = append(c, q, t, &t->partition_data.at[k], v, early, o, &need);

@@ -150,8 +150,6 @@ take_in(struct core_partition *p, struct core_append *a)
 	if (err == RK_OK && core_require_log_epoch(p))
 		err = RK_NOT_LEADER_OR_FOLLOWER;
 	if (err == RK_OK)
-		st_log_filled(log, a->fill);
-	if (err == RK_OK)
 		err =
 		    st_log_append(log, a->at, (uint32_t)a->len, p->leader_epoch, rk_now(core_of(p)->env), &done);
 	a->err = err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_KAFKA_STORAGE_ERROR : err;
@@ -196,23 +194,6 @@ core_appended(struct core_partition *p, int64_t from, uint64_t records, uint64_t
 	core_advance(p);
 }
 
-bool
-core_fill(struct core_partition *p, struct core_early *e)
-{
-	struct core_append *a = &e->append;
-	struct st_log *log;
-
-	rk_assert(a->checked && !a->own);
-	if (a->err != RK_OK || may_append(p, a) != RK_OK)
-		return false;
-	if (core_filling(p, a))
-		return true;
-	if ((a->len <= core_early_bytes && !e->write_ahead) || a->len <= KP_BATCH_HEAD
-	    || core_log_for_write(p, &log) != RK_OK)
-		return false;
-	return st_log_fill(log, a->at, (uint32_t)a->len, rk_now(core_of(p)->env), &a->fill);
-}
-
 void
 core_append(struct core_partition *p, struct core_append *a)
 {
@@ -236,8 +217,6 @@ core_append(struct core_partition *p, struct core_append *a)
 		core_check(p, a);
 	if (a->err == RK_OK)
 		take_in(p, a);
-	if (a->fill != 0 && p->log != NULL)
-		st_log_fill_over(p->log, a->fill);
 	rk_assert(a->err != RK_OK || (a->base_offset >= 0 && a->need > a->base_offset));
 	rk_assert(a->err == RK_OK || a->need == -1);
 	if (a->err != RK_OK)

@@ -566,12 +566,6 @@ core_unchecked(struct core_append *a)
 int32_t core_early_bytes = CORE_EARLY_BYTES;
 
 bool
-core_filling(const struct core_partition *p, const struct core_append *a)
-{
-	return p->log != NULL && st_log_filling(p->log, a->fill);
-}
-
-bool
 core_needs_codec(const struct core_partition *p, const struct core_append *a)
 {
 	if (a->len < KP_BATCH_HEAD)
@@ -590,7 +584,7 @@ core_early(const struct core_partition *p, const struct core_append *a, bool alw
 	rk_assert(!a->own && kp_batch_bytes(a->at) == a->len);
 	if (a->len < KP_BATCH_HEAD)
 		return false;
-	if (!always && a->len <= core_early_bytes && !core_filling(p, a) && !core_needs_codec(p, a))
+	if (!always && a->len <= core_early_bytes && !core_needs_codec(p, a))
 		return false;
 	*e = (struct core_early){.append = *a, .fit = fit_for(p), .conf = *core_conf(p)};
 	e->fit.topic = rk_arena_str(a->arena, e->fit.topic); /* the topic may go meanwhile */

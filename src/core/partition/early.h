@@ -29,11 +29,10 @@ struct core_early {
 	struct core_append append; /* once checked, for core_append */
 	struct core_fit fit;
 	struct conf_topic conf;    /* as it was when the batch came */
-	bool write_ahead;          /* core_fill writes it even if it is short */
 };
 /* Whether the batch still has to be decompressed or compressed. */
 bool core_needs_codec(const struct core_partition *, const struct core_append *);
-/* True: it is such a batch (whole: core_only_batch), or has to wait for one, and e has all that the checks take.
+/* True: it is such a batch (whole: core_only_batch), and e has all that the checks take.
  * always: a batch of any kind counts. */
 rk_must_use bool core_early(const struct core_partition *, const struct core_append *, bool always,
     struct core_early *e);
@@ -41,9 +40,4 @@ rk_must_use bool core_early(const struct core_partition *, const struct core_app
 bool core_early_check(struct core_early *, struct core_effort *);
 /* Fails it with an error that producers retry. */
 void core_early_refuse(struct core_early *, struct rk_str why);
-/* Another's long batch is on its way into the partition: this one has to wait for it, with core_fill. */
-bool core_filling(const struct core_partition *, const struct core_append *);
-/* Writes another part of a long batch that was found fit; whether there is more to do. It is not appended by that, and
- * stays as it is until core_append. */
-rk_must_use bool core_fill(struct core_partition *, struct core_early *);
 #endif

@@ -164,6 +164,12 @@ def quiet_producers(t):
     return quiet_beside(t, -1, "load", "produce", **SHORT)
 
 
+@workload("A quiet acks=1 producer beside 2 producers of long batches", LATENCY, parameters={"mib": [2, 8]},
+          settings=("message.max.bytes=67108864",), warm_seconds=4)
+def quiet_long(t, mib):
+    return quiet_beside(t, 1, "load", "produce", **LONG | {"batch": mib << 20})
+
+
 @workload("A quiet acks=1 producer beside 4 busy consumers", LATENCY, warm_seconds=4)
 def quiet_consumers(t):
     t.client("load", "produce", **LONG, bytes=20000000)
