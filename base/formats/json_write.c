@@ -20,6 +20,16 @@ put_bytes(const struct rk_json_writer *w, const char *bytes, int32_t len)
 }
 
 void
+rk_json_append(void *buffer, const char *bytes, size_t len)
+{
+	struct rk_json_buffer *b = buffer;
+
+	rk_assert(len < (size_t)(b->end - b->at));
+	b->at = mempcpy(b->at, bytes, len);
+	*b->at = '\0';
+}
+
+void
 rk_json_put(const struct rk_json_writer *w, const char *json)
 {
 	put_bytes(w, json, (int32_t)strlen(json));
@@ -207,6 +217,13 @@ rk_json_add_int(struct rk_json_writer *w, const char *name, int64_t n)
 }
 
 void
+rk_json_add_int_list(struct rk_json_writer *w, const struct rk_json_named_int *member)
+{
+	for (; member->name != NULL; member++)
+		rk_json_add_int(w, member->name, member->value);
+}
+
+void
 rk_json_add_text(struct rk_json_writer *w, const char *name, const char *text)
 {
 	rk_json_add_str(w, name, rk_str_of(text));
@@ -255,4 +272,23 @@ rk_json_end(struct rk_json_writer *w)
 	w->depth--;
 	w->objects >>= 1;
 	w->needs_comma = true;
+}
+
+struct rk_json_writer
+rk_json_start(struct rk_out *out, struct rk_arena *a)
+{
+	struct rk_json_writer w = { .out = out };
+
+	rk_out_init(out, a);
+	rk_json_object(&w, NULL);
+	return w;
+}
+
+struct rk_str
+rk_json_finish(struct rk_json_writer *w, const char *suffix)
+{
+	while (w->depth > 0)
+		rk_json_end(w);
+	rk_json_put(w, suffix);
+	return rk_out_flat(w->out, w->out->arena);
 }

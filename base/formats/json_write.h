@@ -26,6 +26,18 @@ struct rk_json_writer {
 	bool needs_comma, has_key;
 };
 
+/* Initializes a writer that fills a char array with zero-terminated text, without allocating. The text must fit. */
+#define RK_JSON_INTO(text) { .append = rk_json_append, .arg = &(struct rk_json_buffer){ text, text + sizeof text } }
+struct rk_json_buffer {
+	char *at, *end;
+};
+void rk_json_append(void *buffer, const char *bytes, size_t len);
+
+/* Initializes out, and begins an object in it. */
+struct rk_json_writer rk_json_start(struct rk_out *, struct rk_arena *);
+/* Ends every open level and adds the suffix. Returns the text in out's arena, or the null string if that is over. */
+struct rk_str rk_json_finish(struct rk_json_writer *, const char *suffix);
+
 /* These track nesting and write the punctuation. The name is the key inside an object, and NULL elsewhere. */
 void rk_json_object(struct rk_json_writer *, const char *name);
 void rk_json_array(struct rk_json_writer *, const char *name);
@@ -38,6 +50,13 @@ void rk_json_add_text(struct rk_json_writer *, const char *name, const char *); 
 void rk_json_add_int(struct rk_json_writer *, const char *name, int64_t);
 void rk_json_add_bool(struct rk_json_writer *, const char *name, bool);
 void rk_json_add_base64(struct rk_json_writer *, const char *name, struct rk_str bytes);
+/* Several members, in order: rk_json_add_ints(w, { "position", pos }, { "size", len }). */
+#define rk_json_add_ints(w, ...) rk_json_add_int_list(w, (const struct rk_json_named_int[]){ __VA_ARGS__, { 0 } })
+struct rk_json_named_int {
+	const char *name; /* NULL ends the list */
+	int64_t value;
+};
+void rk_json_add_int_list(struct rk_json_writer *, const struct rk_json_named_int *);
 
 /* These write one value, without punctuation around it. */
 void rk_json_put(const struct rk_json_writer *, const char *json); /* unchanged */

@@ -6,12 +6,6 @@
 
 enum { NAME_MAX_BYTES = 64, FIELD_ROOM = NAME_MAX_BYTES + RK_JSON_FIELD_MAX + 64 };
 
-static void
-append(void *cursor, const char *bytes, size_t len)
-{
-	*(char **)cursor = mempcpy(*(char **)cursor, bytes, len);
-}
-
 /* The characters that start less than max_bytes into the escaped string. */
 static struct rk_str
 shortened(struct rk_str s, int32_t max_bytes)
@@ -27,8 +21,8 @@ shortened(struct rk_str s, int32_t max_bytes)
 size_t
 rk_log_json(char to[RK_JSON_LINE_MAX], const struct rk_log_line *line, const char *timestamp, int32_t node_id)
 {
-	char *at = to, *end = to + RK_JSON_LINE_MAX;
-	struct rk_json_writer w = { .append = append, .arg = &at };
+	struct rk_json_buffer b = { to, to + RK_JSON_LINE_MAX };
+	struct rk_json_writer w = { .append = rk_json_append, .arg = &b };
 
 	rk_json_object(&w, NULL);
 	rk_json_add_str(&w, "time", shortened(rk_str_of(timestamp), 40));
@@ -38,7 +32,7 @@ rk_log_json(char to[RK_JSON_LINE_MAX], const struct rk_log_line *line, const cha
 	rk_json_add_str(&w, "logger", shortened(rk_str_of(line->logger), NAME_MAX_BYTES));
 	rk_json_add_str(&w, "message", shortened(rk_str_of(line->message), 2 * RK_LOG_MESSAGE_MAX));
 	rk_json_object(&w, "fields");
-	for (const struct rk_field *f = line->fields; f != NULL && f->name != NULL && end - at >= FIELD_ROOM; f++) {
+	for (const struct rk_field *f = line->fields; f != NULL && f->name != NULL && b.end - b.at >= FIELD_ROOM; f++) {
 		if (!f->is_number && f->text.len < 0)
 			continue;
 		rk_json_key(&w, shortened(rk_str_of(f->name), NAME_MAX_BYTES));
@@ -49,5 +43,5 @@ rk_log_json(char to[RK_JSON_LINE_MAX], const struct rk_log_line *line, const cha
 	}
 	rk_json_end(&w);
 	rk_json_end(&w);
-	return (size_t)(stpcpy(at, "\n") - to);
+	return (size_t)(stpcpy(b.at, "\n") - to);
 }

@@ -97,11 +97,37 @@ START_TEST(nested_values_get_their_punctuation)
 }
 END_TEST
 
+START_TEST(finishing_ends_every_level_unless_the_arena_is_over)
+{
+	struct rk_arena none = { .limit = 0 };
+	struct rk_json_writer w = rk_json_start(&out, &arena);
+
+	rk_json_add_ints(&w, { "a", UINT32_MAX }, { "b", -1 });
+	rk_json_array(&w, "c");
+	ck_assert_str_eq(rk_json_finish(&w, "\n").at, "{\"a\":4294967295,\"b\":-1,\"c\":[]}\n");
+	w = rk_json_start(&out, &none);
+	ck_assert_int_lt(rk_json_finish(&w, "").len, 0);
+}
+END_TEST
+
+START_TEST(an_array_needs_room_for_only_the_text_and_its_zero)
+{
+	char text[] = "xxxx";
+	struct rk_json_writer w = RK_JSON_INTO(text);
+
+	rk_json_put_int(&w, 12);
+	ck_assert_str_eq(text, "12");
+	rk_json_put_int(&w, 34);
+	ck_assert_str_eq(text, "1234");
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { each_style_has_its_spelling, the_reader_gets_back_all_of_ascii_in_every_style,
-		long_base64_is_padded_only_at_its_end, a_stream_is_written_like_a_buffer, nested_values_get_their_punctuation };
+		long_base64_is_padded_only_at_its_end, a_stream_is_written_like_a_buffer, nested_values_get_their_punctuation,
+		finishing_ends_every_level_unless_the_arena_is_over, an_array_needs_room_for_only_the_text_and_its_zero };
 
 	rk_arena_init(&arena, 16 << 20);
 	return claims("json_write", all, rk_countof(all), NULL, NULL);
