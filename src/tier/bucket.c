@@ -21,36 +21,33 @@ descriptor(const struct tier_replica *r, struct rk_arena *a)
 {
 	const struct core_partition *p = r->at;
 	struct rk_out out;
-	const struct rk_json_writer json = { .out = &out };
-	const char *separator = "";
+	struct rk_json_writer w = rk_json_start(&out, a);
 	struct meta_configs it;
 	struct meta_view view;
 	int64_t dropped_below;
 	const struct st_branch *b = tier_described_branch(r, &dropped_below);
 
-	rk_out_init(&out, a);
-	rk_out_print(&out, "{\"version\":1,\"topic\":\"%s\",\"partitions\":%u,\"replicationFactor\":%d,\"leaderEpoch\":%d,"
-	    "\"logStartOffset\":%" PRId64 ",\"crc32c\":%u,\"writtenMs\":%" PRId64 ",\"configs\":{", p->topic->name.at,
-	    p->topic->partitions, p->replicas, p->leader_epoch, r->described_start,
-	    st_descriptor_crc(p->leader_epoch, r->described_start), written_ms(r, dropped_below));
+	rk_json_add_int(&w, "version", 1);
+	rk_json_add_str(&w, "topic", p->topic->name);
+	rk_json_add_ints(&w, { "partitions", p->topic->partitions }, { "replicationFactor", p->replicas },
+	    { "leaderEpoch", p->leader_epoch }, { "logStartOffset", r->described_start },
+	    { "crc32c", st_descriptor_crc(p->leader_epoch, r->described_start) },
+	    { "writtenMs", written_ms(r, dropped_below) });
+	rk_json_object(&w, "configs");
 	meta_view_begin(core_image(r->tier->core), &view);
 	for (bool more = meta_configs_begin(&it, &view, TOPIC_CONFIGS, p->topic->name); more; more = meta_configs_next(&it)) {
-		rk_json_put(&json, separator);
-		rk_json_put_string(&json, it.name);
-		rk_json_put(&json, ":");
-		rk_json_put_string(&json, it.value);
-		separator = ",";
+		rk_json_key(&w, it.name);
+		rk_json_add_str(&w, NULL, it.value.len < 0 ? rk_lit("") : it.value); /* the reader accepts only strings */
 	}
 	meta_configs_end(&it);
 	meta_view_end(&view);
-	rk_json_put(&json, "}");
+	rk_json_end(&w);
 	struct rk_str history = b == NULL ? RK_STR_NULL : st_branch_write(b, a);
 	if (history.len > 0) {
-		rk_out_print(&out, ",\"droppedBelowEpoch\":%" PRId64 ",\"history\":", dropped_below);
-		rk_out_put(&out, history.at, (uint32_t)history.len);
+		rk_json_add_int(&w, "droppedBelowEpoch", dropped_below);
+		rk_json_add(&w, "history", history.at);
 	}
-	rk_json_put(&json, "}\n");
-	return rk_out_flat(&out, a);
+	return rk_json_finish(&w, "\n");
 }
 
 static void

@@ -4,6 +4,7 @@
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
+#include "base/formats/json_write.h"
 #include "base/mem.h"
 
 struct rk_uuid
@@ -225,6 +226,7 @@ enum rk_err
 st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 {
 	char path[PATH_MAX], text[64];
+	struct rk_json_writer w = RK_JSON_INTO(text);
 	bool closed = true;
 
 	if (st_dir_checked(d)->failed || !st_dir_file(d, ST_FILE_CLEAN_SHUTDOWN, path))
@@ -245,9 +247,12 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 	if (err != RK_OK || (err = st_export_all(d)) != RK_OK)
 		return err;
 	st_resume_write_last(d);
-	int n = snprintf(text, sizeof text, "{\"version\":0,\"brokerEpoch\":%" PRId64 "}", broker_epoch);
-	st_manifest_describe_stop(d, (struct rk_str){text, n}, broker_epoch);
-	if ((err = st_manifest_commit(d)) == RK_OK && (err = rk_env_spill(d->env, path, text, (uint32_t)n)) == RK_OK)
+	rk_json_object(&w, NULL);
+	rk_json_add_ints(&w, { "version", 0 }, { "brokerEpoch", broker_epoch });
+	rk_json_end(&w);
+	uint32_t len = (uint32_t)strlen(text);
+	st_manifest_describe_stop(d, rk_str_of(text), broker_epoch);
+	if ((err = st_manifest_commit(d)) == RK_OK && (err = rk_env_spill(d->env, path, text, len)) == RK_OK)
 		(void)st_journal_remove(d); /* it would keep records that are deleted; if it stays, the next start removes it */
 	return err;
 }

@@ -2,7 +2,7 @@
 #include "storage/metadata/mlog_kafka.h"
 #include "storage/file.tbl"
 #include "storage/text.h"
-#include "base/formats/json.h"
+#include "base/formats/json_write.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 
@@ -443,13 +443,20 @@ st_kafkas_write_vote(struct st_mlog *log, const char *folder, int16_t kraft_vers
 {
 	const struct st_mlog_vote *v = &st_mlog_info(log)->vote;
 	char text[256], dir[RK_UUID_TEXT];
+	struct rk_json_writer w = RK_JSON_INTO(text);
 
 	rk_assert(kraft_version >= 0);
-	if (kraft_version > 0)
-		snprintf(text, sizeof text, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,\"votedDirectoryId\":\"%s\","
-		    "\"data_version\":1}", v->leader, v->epoch, v->voted, rk_uuid_text(v->voted_dir, dir));
-	else
-		snprintf(text, sizeof text, "{\"clusterId\":\"\",\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,"
-		    "\"appliedOffset\":0,\"currentVoters\":[],\"data_version\":0}", v->leader, v->epoch, v->voted);
+	rk_json_object(&w, NULL);
+	if (kraft_version == 0)
+		rk_json_add_text(&w, "clusterId", "");
+	rk_json_add_ints(&w, { "leaderId", v->leader }, { "leaderEpoch", v->epoch }, { "votedId", v->voted });
+	if (kraft_version == 0) {
+		rk_json_add_int(&w, "appliedOffset", 0);
+		rk_json_add(&w, "currentVoters", "[]");
+	} else {
+		rk_json_add_text(&w, "votedDirectoryId", rk_uuid_text(v->voted_dir, dir));
+	}
+	rk_json_add_int(&w, "data_version", kraft_version > 0);
+	rk_json_end(&w);
 	return write_small(log->env, folder, "quorum-state", text);
 }

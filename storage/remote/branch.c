@@ -1,5 +1,6 @@
 /* branch.c - see branch.h. */
 #include "storage/remote/branch.h"
+#include "base/formats/json_write.h"
 #include "base/mem.h"
 
 enum { TEXT_MAX = 8192, ARENA_MAX = 1 << 20 };
@@ -98,15 +99,21 @@ st_branch_write(const struct st_branch *b, struct rk_arena *a)
 {
 	char id[RK_UUID_TEXT];
 	struct rk_out out;
+	struct rk_json_writer w = rk_json_start(&out, a);
 
-	rk_out_init(&out, a);
 	for (size_t i = 0; i < rk_countof(fields); i++)
-		rk_out_print(&out, "%s\"%s\":%" PRId64, i == 0 ? "{" : ",", fields[i].name, value_of(b, &fields[i]));
-	rk_out_print(&out, ",\"restoreSegment\":\"%s\",\"epochs\":[", rk_uuid_text(b->segment, id));
-	for (uint32_t i = 0; i < b->epochs; i++)
-		rk_out_print(&out, "%s[%d,%" PRId64 "]", i == 0 ? "" : ",", b->epoch[i].epoch, b->epoch[i].start);
-	rk_out_print(&out, "],\"crc32c\":%u}", crc_of(b));
-	return rk_out_flat(&out, a);
+		rk_json_add_int(&w, fields[i].name, value_of(b, &fields[i]));
+	rk_json_add_text(&w, "restoreSegment", rk_uuid_text(b->segment, id));
+	rk_json_array(&w, "epochs");
+	for (uint32_t i = 0; i < b->epochs; i++) {
+		rk_json_array(&w, NULL);
+		rk_json_add_int(&w, NULL, b->epoch[i].epoch);
+		rk_json_add_int(&w, NULL, b->epoch[i].start);
+		rk_json_end(&w);
+	}
+	rk_json_end(&w);
+	rk_json_add_int(&w, "crc32c", crc_of(b));
+	return rk_json_finish(&w, "");
 }
 
 static bool

@@ -1,5 +1,6 @@
 /* descriptor.c - see descriptor.h. */
 #include "storage/remote/descriptor.h"
+#include "base/formats/json_write.h"
 
 enum { FORMAT = 1, DESCRIPTOR_ARENA_MAX = 16 << 20, DISCARD_ARENA_MAX = 64 << 10 };
 
@@ -75,10 +76,14 @@ struct rk_str
 st_descriptor_mark_deleted(struct rk_str text, struct rk_arena *a)
 {
 	struct st_descriptor d;
+	char head[32];
+	struct rk_json_writer w = RK_JSON_INTO(head);
 
 	if (st_descriptor_parse(text, a, &d) != NULL || d.deleted || text.at[0] != '{')
 		return RK_STR_NULL;
-	return rk_arena_print(a, "{\"topicDeleted\":true,%.*s", text.len - 1, text.at + 1);
+	rk_json_object(&w, NULL);
+	rk_json_add_bool(&w, "topicDeleted", true);
+	return rk_arena_print(a, "%s,%.*s", head, text.len - 1, text.at + 1);
 }
 
 /* --- Restore points */
@@ -92,10 +97,13 @@ point_crc(const struct st_restore_point *p)
 struct rk_str
 st_restore_point_write(const struct st_restore_point *p, struct rk_arena *a)
 {
+	struct rk_out out;
+	struct rk_json_writer w = rk_json_start(&out, a);
+
 	rk_assert(p->last_epoch < p->leader_epoch && p->end > 0);
-	return rk_arena_print(a, "{\"version\":%d,\"leaderEpoch\":%" PRId64 ",\"lastEpoch\":%" PRId64 ",\"endOffset\":%" PRId64
-	    ",\"copiedMs\":%" PRId64 ",\"crc32c\":%u}\n", FORMAT, p->leader_epoch, p->last_epoch, p->end, p->copied_ms,
-	    point_crc(p));
+	rk_json_add_ints(&w, { "version", FORMAT }, { "leaderEpoch", p->leader_epoch }, { "lastEpoch", p->last_epoch },
+	    { "endOffset", p->end }, { "copiedMs", p->copied_ms }, { "crc32c", point_crc(p) });
+	return rk_json_finish(&w, "\n");
 }
 
 const char *
@@ -139,8 +147,12 @@ discard_crc(struct st_discard d)
 struct rk_str
 st_discard_write(struct st_discard d, struct rk_arena *a)
 {
-	return rk_arena_print(a, "{\"version\":%d,\"endOffset\":%" PRId64 ",\"copiedMs\":%" PRId64 ",\"crc32c\":%u}\n", FORMAT,
-	    d.end, d.copied_ms, discard_crc(d));
+	struct rk_out out;
+	struct rk_json_writer w = rk_json_start(&out, a);
+
+	rk_json_add_ints(&w, { "version", FORMAT }, { "endOffset", d.end }, { "copiedMs", d.copied_ms },
+	    { "crc32c", discard_crc(d) });
+	return rk_json_finish(&w, "\n");
 }
 
 struct st_discard

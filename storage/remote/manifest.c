@@ -1,7 +1,7 @@
 /* manifest.c - see manifest.h. */
 #include "storage/remote/manifest.h"
 #include "base/formats/base64.h"
-#include "base/formats/json.h"
+#include "base/formats/json_write.h"
 #include "base/mem.h"
 #include "storage/remote/chunks.h"
 
@@ -10,88 +10,115 @@
 static const char *const index_name[ST_INDEXES] = { "offset", "timestamp", "producerSnapshot", "leaderEpoch",
 	"transaction" };
 
-/* Up to the manifest's own checksum. */
 static void
-write_description(struct rk_out *out, const struct st_manifest *m, const struct st_remote_segment *s)
+write_id(struct rk_json_writer *w, const struct st_remote_segment *s)
 {
-	char topic_id[RK_UUID_TEXT], id[RK_UUID_TEXT];
+	char id[RK_UUID_TEXT];
 
-	rk_out_print(out, "{\"remoteLogSegmentId\":{\"topicIdPartition\":{\"topicId\":\"%s\",\"topicPartition\":{\"topic\":"
-	    "\"%.*s\",\"partition\":%d}},\"id\":\"%s\"},", rk_uuid_text(s->partition.topic_id, topic_id),
-	    s->partition.topic.len, s->partition.topic.at, s->partition.index, rk_uuid_text(s->id, id));
-	rk_out_print(out, "\"startOffset\":%" PRId64 ",\"endOffset\":%" PRId64 ",\"maxTimestampMs\":%" PRId64 ",\"brokerId\":"
-	    "%d,\"eventTimestampMs\":%" PRId64 ",\"segmentLeaderEpochs\":{", s->start, s->end - 1, s->max_ms, s->broker,
-	    s->event_ms);
-	for (uint32_t i = 0; i < s->epochs.count; i++)
-		rk_out_print(out, "%s\"%d\":%" PRId64, i == 0 ? "" : ",", s->epochs.at[i].epoch, s->epochs.at[i].start);
-	rk_out_print(out, "},\"txnIdxEmpty\":%s,\"rookery\":{\"contiguous\":%s,\"crc32c\":{", s->txn_empty ? "true" : "false",
-	    m->contiguous ? "true" : "false");
-	for (int i = 0; i < ST_INDEXES; i++)
-		rk_out_print(out, "%s\"%s\":%u", i == 0 ? "" : ",", index_name[i], m->index[i].crc32c);
-	rk_out_print(out, "},\"logVersion\":%u,\"logStartOffset\":%" PRId64 ",", m->log_version, s->log_start);
-	for (uint32_t i = 0; i < m->damaged.count; i++) {
-		const struct st_damaged_range *d = &m->damaged.at[i];
-		rk_out_print(out, "%s{\"position\":%u,\"size\":%u,\"first\":%u,\"end\":%u,\"crc\":%u}%s,",
-		    i == 0 ? "\"damaged\":[" : "", d->pos, d->len, d->first, d->end, d->crc32c, i + 1 == m->damaged.count ? "]" : "");
+	rk_json_object(w, "remoteLogSegmentId");
+	rk_json_object(w, "topicIdPartition");
+	rk_json_add_text(w, "topicId", rk_uuid_text(s->partition.topic_id, id));
+	rk_json_object(w, "topicPartition");
+	rk_json_add_str(w, "topic", s->partition.topic);
+	rk_json_add_int(w, "partition", s->partition.index);
+	rk_json_end(w);
+	rk_json_end(w);
+	rk_json_add_text(w, "id", rk_uuid_text(s->id, id));
+	rk_json_end(w);
+}
+
+/* Up to the manifest's own checksum, so its objects stay open. */
+static void
+write_description(struct rk_json_writer *w, const struct st_manifest *m, const struct st_remote_segment *s)
+{
+	char epoch[12];
+
+	rk_json_object(w, "remoteLogSegmentMetadata");
+	write_id(w, s);
+	rk_json_add_ints(w, { "startOffset", s->start }, { "endOffset", s->end - 1 }, { "maxTimestampMs", s->max_ms },
+	    { "brokerId", s->broker }, { "eventTimestampMs", s->event_ms });
+	rk_json_object(w, "segmentLeaderEpochs");
+	for (uint32_t i = 0; i < s->epochs.count; i++) {
+		snprintf(epoch, sizeof epoch, "%d", s->epochs.at[i].epoch);
+		rk_json_add_int(w, epoch, s->epochs.at[i].start);
 	}
+	rk_json_end(w);
+	rk_json_add_bool(w, "txnIdxEmpty", s->txn_empty);
+	rk_json_object(w, "rookery");
+	rk_json_add_bool(w, "contiguous", m->contiguous);
+	rk_json_object(w, "crc32c");
+	for (int i = 0; i < ST_INDEXES; i++)
+		rk_json_add_int(w, index_name[i], m->index[i].crc32c);
+	rk_json_end(w);
+	rk_json_add_ints(w, { "logVersion", m->log_version }, { "logStartOffset", s->log_start });
+	if (m->damaged.count == 0)
+		return;
+	rk_json_array(w, "damaged");
+	for (const struct st_damaged_range *d = m->damaged.at; d < m->damaged.at + m->damaged.count; d++) {
+		rk_json_object(w, NULL);
+		rk_json_add_ints(w, { "position", d->pos }, { "size", d->len }, { "first", d->first }, { "end", d->end },
+		    { "crc", d->crc32c });
+		rk_json_end(w);
+	}
+	rk_json_end(w);
 }
 
 static void
-put_text(struct rk_out *out, const char *before, struct rk_str text)
-{
-	rk_out_print(out, "%s", before);
-	if (text.len > 0)
-		rk_out_put(out, text.at, (uint32_t)text.len);
-	rk_out_print(out, "\"");
-}
-
-static void
-write_chunks(struct rk_out *out, const struct st_manifest *m, struct rk_arena *a)
+write_chunks(struct rk_json_writer *w, const struct st_manifest *m, struct rk_arena *a)
 {
 	uint32_t extra = m->encrypted ? RK_SEAL_EXTRA : 0;
 
-	rk_out_print(out, "\"type\":\"%s\",\"originalChunkSize\":%u,\"originalFileSize\":%u,",
-	    m->compressed ? "variable" : "fixed", m->chunk_bytes, m->log_bytes);
+	rk_json_object(w, "chunkIndex");
+	rk_json_add_text(w, "type", m->compressed ? "variable" : "fixed");
+	rk_json_add_ints(w, { "originalChunkSize", m->chunk_bytes }, { "originalFileSize", m->log_bytes });
 	if (m->compressed)
-		put_text(out, "\"transformedChunks\":\"", st_chunk_sizes_write(m, a));
+		rk_json_add_str(w, "transformedChunks", st_chunk_sizes_write(m, a));
 	else
-		rk_out_print(out, "\"transformedChunkSize\":%u,\"finalTransformedChunkSize\":%u", m->chunk_bytes + extra,
-		    m->log_bytes == 0 ? 0 : (m->log_bytes - 1) % m->chunk_bytes + 1 + extra);
+		rk_json_add_ints(w, { "transformedChunkSize", m->chunk_bytes + extra },
+		    { "finalTransformedChunkSize", m->log_bytes == 0 ? 0 : (m->log_bytes - 1) % m->chunk_bytes + 1 + extra });
+	rk_json_end(w);
 }
 
 static void
-write_envelope(struct rk_out *out, const struct rk_envelope *e, struct rk_arena *a)
+write_envelope(struct rk_json_writer *w, const struct rk_envelope *e)
 {
-	rk_out_print(out, "\"encryption\":{\"dataKey\":\"%s", e->key_id);
-	put_text(out, ":", rk_base64((struct rk_str){ (const char *)e->wrapped, (int32_t)e->wrapped_len }, a));
-	put_text(out, ",\"aad\":\"", rk_base64((struct rk_str){ (const char *)e->aad, sizeof e->aad }, a));
-	rk_out_print(out, "},");
+	char key[sizeof e->key_id + 2 * sizeof e->wrapped];
+
+	rk_base64_encode(e->wrapped, (int32_t)e->wrapped_len, RK_BASE64_STANDARD, stpcpy(stpcpy(key, e->key_id), ":"));
+	rk_json_object(w, "encryption");
+	rk_json_add_text(w, "dataKey", key);
+	rk_json_add_base64(w, "aad", (struct rk_str){ (const char *)e->aad, sizeof e->aad });
+	rk_json_end(w);
 }
 
 struct rk_str
 st_manifest_write(const struct st_manifest *m, const struct st_remote_segment *s, struct rk_arena *a)
 {
 	struct rk_out out;
+	struct rk_json_writer w = rk_json_start(&out, a);
 
-	rk_out_init(&out, a);
-	rk_out_print(&out, "{\"version\":\"1\",\"chunkIndex\":{");
-	write_chunks(&out, m, a);
-	rk_out_print(&out, "},\"segmentIndexes\":{");
+	w.style = RK_JSON_JACKSON; /* it keeps every non-ASCII byte of the key's ID */
+	rk_json_add_text(&w, "version", "1");
+	write_chunks(&w, m, a);
+	rk_json_object(&w, "segmentIndexes");
 	for (int i = 0; i < ST_INDEXES; i++) {
-		rk_out_print(&out, "%s\"%s\":", i == 0 ? "" : ",", index_name[i]);
-		if (i == ST_INDEX_TXN && m->index[i].len == 0)
-			rk_out_print(&out, "null");
-		else
-			rk_out_print(&out, "{\"position\":%u,\"size\":%u}", m->index[i].pos, m->index[i].len);
+		if (i == ST_INDEX_TXN && m->index[i].len == 0) {
+			rk_json_add(&w, index_name[i], "null");
+			continue;
+		}
+		rk_json_object(&w, index_name[i]);
+		rk_json_add_ints(&w, { "position", m->index[i].pos }, { "size", m->index[i].len });
+		rk_json_end(&w);
 	}
-	rk_out_print(&out, "},\"compression\":%s,", m->compressed ? "true" : "false");
+	rk_json_end(&w);
+	rk_json_add_bool(&w, "compression", m->compressed);
 	if (m->encrypted)
-		write_envelope(&out, &m->envelope, a);
-	rk_out_print(&out, "\"remoteLogSegmentMetadata\":");
-	write_description(&out, m, s);
+		write_envelope(&w, &m->envelope);
+	write_description(&w, m, s);
 	struct rk_str text = rk_out_flat(&out, a);
-	return text.len < 0 ? text
-	    : rk_arena_print(a, "%.*s" CRC_MEMBER "%u}}}", text.len, text.at, rk_crc32c(0, text.at, (size_t)text.len));
+	if (text.len >= 0) /* the checksum also covers the comma before its name */
+		rk_json_add_int(&w, "manifestCrc32c", rk_crc32c(rk_crc32c(0, text.at, (size_t)text.len), ",", 1));
+	return rk_json_finish(&w, "");
 }
 
 /* Clears *ok unless the member is a number in the range. */
@@ -243,7 +270,7 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 	const struct rk_json *own = rk_json_get(description, "rookery");
 	struct st_manifest m = { .has_crcs = own != NULL, .contiguous = has(own, "contiguous", RK_JSON_TRUE),
 		.compressed = has(root, "compression", RK_JSON_TRUE), .encrypted = has(root, "encryption", RK_JSON_OBJECT) };
-	const struct rk_str crc_member = rk_lit("\"crc32c\":{");
+	static const char crc_member[] = "\"crc32c\":{";
 	bool ok = rk_str_is(rk_json_text(root, "version"), "1");
 
 	if (root == NULL)
@@ -253,7 +280,7 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 		return NULL;
 	m.described = description != NULL && description->kind == RK_JSON_OBJECT;
 	/* A damaged member name must not switch the checksums off. */
-	ok &= own != NULL || memmem(text.at, (size_t)text.len, crc_member.at, (size_t)crc_member.len) == NULL;
+	ok &= own != NULL || memmem(text.at, (size_t)text.len, crc_member, strlen(crc_member)) == NULL;
 	m.log_bytes = (uint32_t)number(chunks, "originalFileSize", 0, INT32_MAX, &ok);
 	m.chunk_bytes = (uint32_t)number(chunks, "originalChunkSize", 1, INT32_MAX, &ok);
 	for (int i = 0; i < ST_INDEXES; i++) {
