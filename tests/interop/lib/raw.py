@@ -1,13 +1,15 @@
 """raw.py: just enough of Kafka's protocol to say exactly what a test wants to say, right or wrong.
 
-Python's standard library only. Versions are the last ones before flexible headers, because they are the
-shortest to write by hand: Produce 8, Fetch 11, ListOffsets 5, Metadata 8, CreateTopics 4, InitProducerId 1.
+Valid requests are encoded by schema_codec.py. Frames and batches are packed by hand, so that tests can get them wrong.
+Versions are the last ones before flexible headers, so that tests can also write their bodies by hand: Produce 8, Fetch 11,
+ListOffsets 5, Metadata 8, CreateTopics 4, InitProducerId 1.
 """
 import socket
 import struct
 import time
 
 import ways
+from schema_codec import decode, encode, load, take_struct
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, API_VERSIONS, CREATE_TOPICS, INIT_PRODUCER_ID, DESCRIBE_QUORUM = 0, 1, 2, 3, 18, 19, 22, 55
 DELETE_TOPICS, DELETE_RECORDS = 20, 21
@@ -221,28 +223,25 @@ class Conn:
 
     # --- the few calls the tests need
 
+    def _ask(self, api, version, /, **request):
+        return decode(api, version, self.call(*encode(api, version, **request)))
+
     def api_versions(self):
-        c = self.call(API_VERSIONS, 0, b"")
-        code, n = c.take("hi")
-        return code, [c.take("hhh") for _ in range(n)]
+        got = self._ask("api_versions", 0)
+        return got["error_code"], [(k["api_key"], k["min_version"], k["max_version"]) for k in got["api_keys"]]
 
     def create(self, topic, partitions=1, configs=(), replicas=1, assigned=()):
         if assigned:
             partitions = replicas = -1
-        body = struct.pack(">i", 1) + string(topic) + struct.pack(">ihi", partitions, replicas, len(assigned))
-        for i, brokers in enumerate(assigned):
-            body += struct.pack(">ii", i, len(brokers)) + b"".join(struct.pack(">i", b) for b in brokers)
-        body += struct.pack(">i", len(configs))
-        for k, v in configs:
-            body += string(k) + string(v)
-        c = self.call(CREATE_TOPICS, 4, body + struct.pack(">ib", 30000, 0))
-        c.take("ii")
-        c.string()
-        return c.take("h")
+        wanted = dict(name=topic, num_partitions=partitions, replication_factor=replicas,
+                      assignments=[dict(partition_index=i, broker_ids=brokers) for i, brokers in enumerate(assigned)],
+                      configs=[dict(name=k, value=v) for k, v in configs])
+        return _first(self._ask("create_topics", 4, topics=[wanted], timeout_ms=30000), "topics")["error_code"]
 
     def metadata(self, *topics):
         """({broker id: (host, port)}, {topic: (error code, [(partition, leader, replicas, isr)])}). Sets leader_epochs."""
-        c = self.call(METADATA, 8, struct.pack(">i", len(topics)) + b"".join(map(string, topics)) + b"\0\0\0")
+        c = self.call(*encode("metadata", 8, topics=[dict(name=t) for t in topics], allow_auto_topic_creation=False))
+        # Not with decode, which takes twice as long: benchmarks poll this for thousands of partitions while their clock runs.
         c.take("i")
         brokers, told, self.leader_epochs = {}, {}, {}
         for _ in range(c.take("i")):
@@ -274,22 +273,12 @@ class Conn:
 
     def quorum(self):
         """(error code, leader id, epoch, high watermark, {voter: log end}, {observer: log end}) of the metadata log"""
-        body = b"\0\x02" + b"\x13__cluster_metadata" + b"\x02" + struct.pack(">i", 0) + b"\0\0\0"
-        c = self.call(DESCRIBE_QUORUM, 0, body)
-        assert c.take("b") == 0
-        code = c.take("h")
-        if code or c.take("b") < 2:
-            return code or -1, -1, -1, -1, {}, {}
-        c.bytes(c.take("b") - 1), c.take("b")
-        _, code, leader, epoch, high = c.take("ihiiq")
-        sets = []
-        for _ in range(2):
-            replicas = {}
-            for _ in range(c.take("b") - 1):
-                replica, end, _ = c.take("iqb")
-                replicas[replica] = end
-            sets.append(replicas)
-        return code, leader, epoch, high, sets[0], sets[1]
+        got = self._ask("describe_quorum", 0, topics=[dict(topic_name="__cluster_metadata", partitions=[dict(partition_index=0)])])
+        if got["error_code"] or not got["topics"]:
+            return got["error_code"] or -1, -1, -1, -1, {}, {}
+        p = _first(got, "topics", "partitions")
+        voters, observers = ({r["replica_id"]: r["log_end_offset"] for r in p[role]} for role in ("current_voters", "observers"))
+        return p["error_code"], p["leader_id"], p["leader_epoch"], p["high_watermark"], voters, observers
 
     def send_produce(self, topic, records, partition=0, acks=-1, timeout_ms=30000):
         return self.send(PRODUCE, 8, produce_body(topic, records, partition, acks, timeout_ms))
@@ -304,22 +293,19 @@ class Conn:
         return produce_result(self.call(PRODUCE, 8, produce_body(topic, records, partition, acks, timeout_ms, transaction)))
 
     def send_fetch(self, topic, offset, partition=0, wait_ms=0, max_bytes=1 << 20, min_bytes=0):
-        body = struct.pack(">iiiibii", -1, wait_ms, min_bytes, max_bytes, 0, 0, -1) + struct.pack(">i", 1) + string(topic)
-        body += struct.pack(">iiiqqi", 1, partition, -1, offset, -1, max_bytes) + struct.pack(">i", 0) + string("")
-        return self.send(FETCH, 11, body)
+        wanted = dict(topic=topic, partitions=[dict(partition=partition, fetch_offset=offset, partition_max_bytes=max_bytes)])
+        return self.send(*encode("fetch", 11, max_wait_ms=wait_ms, min_bytes=min_bytes, max_bytes=max_bytes, topics=[wanted]))
 
     def fetch(self, topic, offset, partition=0, wait_ms=0, max_bytes=1 << 20, min_bytes=0):
         """(error code, high watermark, records)"""
         n = self.send_fetch(topic, offset, partition, wait_ms, max_bytes, min_bytes)
         got, c = self.answer()
         assert got == n
-        c.take("ihi")
-        if c.take("i") == 0:
+        response = decode("fetch", 11, c)
+        if not response["responses"]:
             return 0, -1, b""
-        c.string(), c.take("i")
-        _, code, high, _, _, aborted = c.take("ihqqqi")
-        c.bytes(16 * max(aborted, 0)), c.take("i")
-        return code, high, c.bytes(max(c.take("i"), 0))
+        p = _first(response, "responses", "partitions")
+        return p["error_code"], p["high_watermark"], p["records"] or b""
 
     def pieces(self, topic, partition=0, offset=0):
         """(offset asked for, records) up to the high watermark."""
@@ -343,48 +329,44 @@ class Conn:
 
     def delete_records(self, topic, below, timeout_ms=30000):
         """below: {partition: offset}; {partition: (error code, low watermark)}."""
-        body = struct.pack(">i", 1) + string(topic) + struct.pack(">i", len(below))
-        body += b"".join(struct.pack(">iq", p, o) for p, o in below.items()) + struct.pack(">i", timeout_ms)
-        c = self.call(DELETE_RECORDS, 1, body)
-        c.take("ii"), c.string()
-        out = {}
-        for _ in range(c.take("i")):
-            p, low, code = c.take("iqh")
-            out[p] = (code, low)
-        return out
+        wanted = dict(name=topic, partitions=[dict(partition_index=p, offset=o) for p, o in below.items()])
+        got = _first(self._ask("delete_records", 1, topics=[wanted], timeout_ms=timeout_ms), "topics")
+        return {p["partition_index"]: (p["error_code"], p["low_watermark"]) for p in got["partitions"]}
 
     def delete_topic(self, topic):
-        c = self.call(DELETE_TOPICS, 3, struct.pack(">i", 1) + string(topic) + struct.pack(">i", 30000))
-        c.take("ii"), c.string()
-        return c.take("h")
+        return _first(self._ask("delete_topics", 3, topic_names=[topic], timeout_ms=30000), "responses")["error_code"]
 
     def end(self, topic, partition=0, at=-1):
-        c = self.call(LIST_OFFSETS, 5, struct.pack(">ibi", -1, 0, 1) + string(topic) + struct.pack(">iiiq", 1, partition, -1, at))
-        c.take("ii"), c.string()
-        _, _, code, _, offset, _ = c.take("iihqqi")
-        assert code == 0, name(code)
-        return offset
+        wanted = dict(name=topic, partitions=[dict(partition_index=partition, timestamp=at)])
+        p = _first(self._ask("list_offsets", 5, replica_id=-1, topics=[wanted]), "topics", "partitions")
+        assert p["error_code"] == 0, name(p["error_code"])
+        return p["offset"]
 
     def producer_id(self):
         for _ in range(100):
-            c = self.call(INIT_PRODUCER_ID, 1, struct.pack(">hi", -1, 60000))
-            _, code, pid, epoch = c.take("ihqh")
-            if code != 14:
+            got = self._ask("init_producer_id", 1, transactional_id=None, transaction_timeout_ms=60000)
+            if got["error_code"] != 14:
                 break
             time.sleep(0.1)
-        assert code == 0, name(code)
-        return pid, epoch
+        assert got["error_code"] == 0, name(got["error_code"])
+        return got["producer_id"], got["producer_epoch"]
+
+
+def _first(value, *arrays):
+    """The first item of each nested array. A missing one raises struct.error, like any response that is too short."""
+    for array in arrays:
+        if not value[array]:
+            raise struct.error(f"the response has no {array}")
+        value = value[array][0]
+    return value
 
 
 def produce_body(topic, records, partition=0, acks=-1, timeout_ms=30000, transaction=None):
-    body = b"\xff\xff" if transaction is None else string(transaction)
-    body += struct.pack(">hii", acks, timeout_ms, 1) + string(topic)
-    return body + struct.pack(">iii", 1, partition, len(records)) + records
+    data = dict(name=topic, partition_data=[dict(index=partition, records=records)])
+    return encode("produce", 8, transactional_id=transaction, acks=acks, timeout_ms=timeout_ms, topic_data=[data])[2]
 
 
 def produce_result(c):
-    c.take("i"), c.string(), c.take("i")
-    _, code, base, _, _, errors = c.take("ihqqqi")
-    for _ in range(errors):
-        c.take("i"), c.string()
-    return code, base, c.string()
+    """Leaves the cursor at the last field, the throttle time."""
+    p = _first(take_struct(c, load("produce", 8)[3][:-1], False), "responses", "partition_responses")
+    return p["error_code"], p["base_offset"], p["error_message"]
