@@ -157,6 +157,9 @@ static const struct {
 	{ "a snapshot of the dropped branch", 0, { { FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
 	{ "the same if both branches are older", WAITS, { { ELR, FORK(2, 5, 20) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
 	{ "an empty log on the dropped branch", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { EMPTY(CRASHED, 9) } } },
+	{ "the winner may be a snapshot too", WAITS, { { ELR, FORK(2, 9, 9) }, { FORK(1, 5, 7) }, { TRUNK } } },
+	{ "an incomplete member that knows neither branch", WAITS,
+	    { { ELR, REPORT(LOST, 0, 0, 5, 5, .incomplete = true) }, { FORK(1, 9, 9) }, { FORK(UNCLEAN_EPOCH, 5, 6) } } },
 	{ "in place of an incomplete member", WAITS,
 	    { { ELR, REPORT(LOST, 2, 5, 5, 6, .incomplete = true) }, { FORK(3, 9, 9) }, { FORK(2, 5, 6) } } },
 };

@@ -341,7 +341,8 @@ meta_replace_incomplete(const struct meta_contender *all, int32_t count, const s
 		return meta_verdict_wait(META_WAIT_SEGMENTS, incomplete->id);
 	best = best_successor(&e, best);
 	for (const struct meta_contender *c = e.begin; c < e.end; c++)
-		if (c->live && c->log != NULL && commits_beyond(c->log, best->log) && !has_commits_of(best->log, c->log))
+		if (c->live && c->log != NULL && (best->log->age != META_AFTER_DROP || commits_beyond(c->log, best->log))
+		    && !has_commits_of(best->log, c->log))
 			return meta_verdict_wait(META_WAIT_FORK, best->id);
 	if ((broker = had_more(&e, best->log)) >= 0)
 		return meta_verdict_wait(META_WAIT_COPY, broker);
