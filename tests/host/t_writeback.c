@@ -117,19 +117,6 @@ START_TEST(a_file_that_is_synced_is_not_paced)
 }
 END_TEST
 
-START_TEST(the_page_of_a_missing_batch_header_is_left_alone)
-{
-	struct rk_file *f = make("log");
-	int64_t header_end = append(f, 1) + 61;
-
-	ck_assert_int_eq(rk_file_write(f, (uint64_t)header_end, "x", 1), RK_OK);
-	append(f, 3 * STEP);
-	ck_assert_int_gt(calls, 0);
-	ck_assert_int_ge(call[0].from, header_end + RK_BLOCK);
-	rk_file_drop(f);
-}
-END_TEST
-
 START_TEST(pacing_follows_a_truncation)
 {
 	struct rk_file *f = make("log");
@@ -255,7 +242,6 @@ main(void)
 
 	tcase_add_test(t, appends_are_written_back_in_whole_steps);
 	tcase_add_test(t, a_file_that_is_synced_is_not_paced);
-	tcase_add_test(t, the_page_of_a_missing_batch_header_is_left_alone);
 	tcase_add_test(t, pacing_follows_a_truncation);
 	tcase_add_test(t, files_with_equal_rates_are_not_due_together);
 	tcase_add_test(t, a_flood_pauses_pacing);

@@ -30,7 +30,6 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
 /* A client's timeout is meant for replicas, of which a single one never makes it wait in Kafka; a
  * disk gets this long at least. */
 enum { SYNC_MS = 1000 };
-/* Batches that were written ahead are appended quickly, but the first sync of each log takes time after the turn. */
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement, or for a confirmation of its refusal */

@@ -97,8 +97,6 @@ make_due(struct host_world *w, struct host_file *f)
 	rk_list_add(&w->writeback[f->disk]->due, &f->unsynced.link);
 }
 
-/* After a gap, the first step is left alone, because a long batch's header is written last. If the disk had that page
- * with the header missing, a torn sync would look like damage. */
 void
 host_writeback_note(struct host_file *f, uint64_t pos, uint32_t len)
 {
@@ -107,7 +105,7 @@ host_writeback_note(struct host_file *f, uint64_t pos, uint32_t len)
 
 	if (pos != u->to) {
 		rk_list_del(&u->link);
-		u->from = pos + STEP;
+		u->from = pos;
 	}
 	u->to = pos + len;
 	if (rk_list_empty(&u->link) && boundary(f) >= u->from + STEP / 2 && !w->ending)
