@@ -4,6 +4,7 @@ import os
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from statistics import median
 
 import raw
@@ -161,6 +162,39 @@ def clean_stop(t, partitions, skew, rate):
     prepare(t, partitions)
     start_load(t, partitions, skew, rate, STEADY_MB)
     return {"stop": model_seconds(t, t.server.stop)} | timed_start(t, partitions)
+
+
+@workload("Many segments of one batch each in 20 partitions, after a clean stop on gp3",
+          (*start_figures(Goal(2)), Figure("then a lookup by time in each partition", "s", "lookup", (Goal(1),)),
+           Figure("a write that begins a segment", "ms", "roll"), Figure("DeleteRecords of one segment", "ms", "deletion")),
+          OURS, parameters={"fs": ["ext4"], "segments": [100, 100000]}, repeat=1, fresh=True)
+def many_segments(t, segments):
+    def require(code):
+        if code:
+            raise RuntimeError(f"a request failed: {raw.name(code)}")
+
+    def roll(c, partition):
+        require(c.produce(t.topic, raw.batch([bytes(1000)]), partition)[0])
+
+    def delete(c, partition):
+        require(c.delete_records(t.topic, {partition: 1})[partition][0])
+
+    partitions = range(20)
+    t.topic = t.new_topic(len(partitions), "internal.segment.bytes=1500")
+    t.client("load", "produce", batch=1000, record=1000, acks=1, conns=len(partitions), parts=len(partitions),
+             bytes=1000 * max(t.count(segments), 2 * len(partitions)))
+    recent_ms = int(1000 * time.time())
+    with t.server.connect() as c:
+        for partition in partitions:
+            roll(c, partition)
+    t.server.stop()
+    limit(t)
+    results = timed_start(t, len(partitions))
+    with t.server.connect() as c:
+        results["lookup"] = model_seconds(t, lambda: [c.end(t.topic, partition, recent_ms) for partition in partitions])
+        for name, action in ("roll", roll), ("deletion", delete):
+            results[name] = 1000 * median(model_seconds(t, partial(action, c, partition)) for partition in partitions)
+    return results
 
 
 @workload(f"16 KiB batches saturate a volume of {SLOW_MB_S} MB/s",
