@@ -55,12 +55,12 @@ host_work_wait(struct rk_env *e, rk_job *fn, void *args, size_t size, uint32_t c
 void
 host_job_prefetch(const char *path, uint64_t pos, uint32_t len)
 {
-	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	struct stat st;
+	int64_t end = stat(path, &st) == 0 ? rk_min(pos + len, st.st_size) : 0;
+	int fd = end > (int64_t)pos ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
 
 	if (fd < 0)
 		return;
-	int64_t end = fstat(fd, &st) == 0 ? rk_min(pos + len, st.st_size) : 0;
 	for (int64_t at = (int64_t)pos; at < end; at += READ_AT_ONCE)
 		(void)posix_fadvise(fd, at, rk_min(READ_AT_ONCE, end - at), POSIX_FADV_WILLNEED);
 	close(fd);
