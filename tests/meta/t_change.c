@@ -866,6 +866,27 @@ START_TEST(a_dropped_branch_does_not_replace_copied_records)
 }
 END_TEST
 
+/* Broker 2 may be a disk snapshot of a dropped branch. Without a drop, only broker 1 can be a snapshot. */
+START_TEST(deleted_records_show_no_branch)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "2");
+	struct kp_partition_record p = now("t", 0);
+	p.leader_epoch = 10;
+	p.unclean_epoch = _i == 0 ? 0 : 5;
+	meta_plan_add(&t_plan, KP_PARTITION_RECORD, &p);
+	meta_fence_broker(&t_plan, 2);
+	meta_fence_broker(&t_plan, 1);
+	register_reporting(1, 100);
+	register_reporting(2, 200);
+	report_branch(1, 5, 6, _i < 2 ? 6 : 9);
+	struct kp_report_log_ends_req_partitions part = { .topic_id = p.topic_id, .leader_epoch = now("t", 0).leader_epoch,
+		.trust = META_LOG_CRASHED, .end_offset = 9, .high_watermark = 9 };
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ 2, epoch(2), { &part, 1 }, { 0 } },
+	    &(struct kp_report_log_ends_res){ 0 });
+	ck_assert_int_eq(now("t", 0).leader < 0, _i == 1);
+}
+END_TEST
+
 /* It may have acknowledged records that no other replica has. */
 START_TEST(only_an_operator_replaces_an_offline_last_leader)
 {
@@ -1102,6 +1123,7 @@ main(void)
 	tcase_add_test(c, a_raise_repeats_the_election);
 	tcase_add_test(c, an_election_without_proof_is_unclean);
 	tcase_add_loop_test(c, a_dropped_branch_does_not_replace_copied_records, 0, 3);
+	tcase_add_loop_test(c, deleted_records_show_no_branch, 0, 3);
 	tcase_add_test(c, only_an_operator_replaces_an_offline_last_leader);
 	tcase_add_test(c, balancing_does_not_spin_on_elections_that_wait);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);

@@ -188,8 +188,8 @@ had_more(const struct election *e, const struct meta_log_report *log)
 static bool
 has_commits_of(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	if (meta_log_covers(log, other))
-		return true;
+	if (meta_log_covers(log, other)) /* an empty log may have deleted other records than those of a shorter one */
+		return log->age == META_AFTER_DROP || log->epochs > 0 || other->epochs == 0 || log->end == other->end;
 	if (log->age != META_AFTER_DROP)
 		return false;
 	if (log->epochs > 0 && other->age == META_BEFORE_DROP)

@@ -27,7 +27,7 @@ enum meta_log_trust {
 
 /* An unclean election, a restore and a mirror's truncation each drop a branch, whose high watermark proves nothing. */
 enum meta_log_age {
-	META_AFTER_DROP, /* the log has a record from after the latest of them, or no record */
+	META_AFTER_DROP, /* the log has a record from after the latest of them, or there was none */
 	META_MAYBE_BEFORE_DROP,
 	META_BEFORE_DROP,
 };
