@@ -367,6 +367,31 @@ START_TEST(without_the_policy_no_classic_member_joins_consumers)
 }
 END_TEST
 
+/* The group is too large to become a classic one. */
+START_TEST(classic_members_alone_get_a_new_assignment)
+{
+	int32_t max_size = t_conf->group_max_size;
+
+	t_conf->group_max_size = 1;
+	join(&c[0]);
+	for (int i = 1; i <= 2; i++) {
+		classic_come(&c[i]);
+		ck_assert_int_eq(classic_sync(&c[i], RK_STR_NULL), 0);
+	}
+	leave(&c[0]);
+	ck_assert_ptr_nonnull(group()->consumers);
+	pass(1100);
+	for (int i = 1; i <= 2; i++) {
+		ck_assert_int_eq(classic_beat(&c[i]), refusal(RK_REBALANCE_IN_PROGRESS));
+		ck_assert_int_eq(classic_join(&c[i]), 0);
+		ck_assert_int_eq(classic_sync(&c[i], RK_STR_NULL), 0);
+		ck_assert_int_eq(count(&c[i]), 2);
+		ck_assert_int_eq(classic_beat(&c[i]), 0);
+	}
+	t_conf->group_max_size = max_size;
+}
+END_TEST
+
 START_TEST(an_empty_group_is_for_whoever_comes)
 {
 	join(&c[0]);
@@ -395,7 +420,8 @@ main(void)
 		who_waits_for_the_last_consumer_joins_the_classic_group_anew,
 		a_removed_classic_member_learns_that_it_has_lost_its_partitions,
 		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
-		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes };
+		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes,
+		classic_members_alone_get_a_new_assignment };
 
 	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), begin, group_over);
 }

@@ -419,6 +419,20 @@ waits(const struct coord_consumer *m)
 	return false;
 }
 
+/* A classic heartbeat computes no target assignment. If nobody sends other ones, a member has to join again for that. */
+static bool
+needs_join_for_target(struct coord_group *g)
+{
+	if (!coord_consumer_target_is_due(g, g->consumers->epoch))
+		return false;
+	rk_list_each(&g->consumers->members, l) {
+		const struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
+		if (m->known && !coord_consumer_classic(m))
+			return false;
+	}
+	return true;
+}
+
 bool
 coord_consumer_classic_heartbeat(struct coord_group *g, const struct kp_heartbeat_req *q, struct kp_heartbeat_res *res)
 {
@@ -430,7 +444,7 @@ coord_consumer_classic_heartbeat(struct coord_group *g, const struct kp_heartbea
 	if (err == RK_OK) {
 		coord_consumer_alive(m);
 		if (m->at.epoch < g->consumers->target_epoch || m->at.state == COORD_CONSUMER_UNREVOKED
-		    || (m->at.state == COORD_CONSUMER_UNRELEASED && !waits(m))) {
+		    || (m->at.state == COORD_CONSUMER_UNRELEASED && !waits(m)) || needs_join_for_target(g)) {
 			hurry(m, false);
 			err = RK_REBALANCE_IN_PROGRESS;
 		}

@@ -633,15 +633,23 @@ fill_members(struct coord_turn *t, struct coord_assign_member *m, struct coord_c
 	return n;
 }
 
+bool
+coord_consumer_target_is_due(struct coord_group *g, int32_t epoch)
+{
+	const struct coord_consumers *k = g->consumers;
+
+	return epoch > k->target_epoch
+	    && rk_now(g->home->all->env) - k->target_ms >= coord_group_times(g->home->all, g->name).assignment_ms
+	    && !coord_group_is_postponed(g);
+}
+
 void
 coord_turn_target(struct coord_turn *t)
 {
-	struct coord_group_times times = coord_group_times(t->group->home->all, t->group->name);
 	struct rk_env *env = t->group->home->all->env;
 	int32_t members, most = t->k->count + 1;
 
-	if (t->epoch <= t->k->target_epoch || rk_now(env) - t->k->target_ms < times.assignment_ms
-	    || coord_group_is_postponed(t->group))
+	if (!coord_consumer_target_is_due(t->group, t->epoch))
 		return;
 	struct coord_assign_member *m = rk_arena_get(t->arena, (size_t)most, sizeof *m);
 	struct coord_consumer **who = rk_arena_get(t->arena, (size_t)most, sizeof(struct coord_consumer *));
