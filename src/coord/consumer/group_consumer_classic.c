@@ -419,7 +419,7 @@ waits(const struct coord_consumer *m)
 	return false;
 }
 
-/* A classic heartbeat computes no target assignment. If nobody sends other ones, a member has to join again for that. */
+/* A classic heartbeat computes no target assignment. Without other members, one has to join again for that. */
 static bool
 needs_join_for_target(struct coord_group *g)
 {
