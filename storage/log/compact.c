@@ -580,17 +580,24 @@ rename_all(struct st_compact *c, const char *from_tail, const char *to_tail)
 	return err;
 }
 
-/* Holes must lie below the recovery point in the manifest: by the next start the topic may be compacted no more. */
+/* Holes must lie below the recovery point in the manifest: by the next start the topic may be compacted no more.
+ * This precedes the .swap names, because recovery installs those files. */
 static enum rk_err
-retract_sources(struct st_compact *c)
+allow_holes(struct st_compact *c)
 {
 	struct st_log *l = c->log;
 	enum rk_err err = st_log_note_points(l);
 
 	st_gaps_allow(l, upper(l, st_log_floor(l, c->source[c->group_end - 1].base)));
-	for (uint32_t i = c->group; i < c->group_end; i++)
-		st_account_drop(l, c->source[i].base);
 	return err == RK_OK ? st_manifest_commit(l->dir) : err;
+}
+
+static enum rk_err
+retract_sources(struct st_compact *c)
+{
+	for (uint32_t i = c->group; i < c->group_end; i++)
+		st_account_drop(c->log, c->source[i].base);
+	return st_manifest_commit(c->log->dir);
 }
 
 /* Old segments out, the new one in. From here on a failure leaves names that only the next start can put right. */
@@ -705,6 +712,8 @@ files_synced(struct st_compact *c)
 	c->parts = 0;
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
+	if (err == RK_OK)
+		err = allow_holes(c);
 	c->swapped = err == RK_OK;
 	if (err == RK_OK)
 		err = rename_all(c, ST_FILE_CLEANED, ST_FILE_SWAP);

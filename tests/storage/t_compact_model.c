@@ -635,6 +635,8 @@ main(int argc, char **argv)
 	rk_say_to(say, getenv("TALK"), RK_TRACE);
 	for (uint64_t seed = first; seed <= last; seed++)
 		history(seed);
+	if (argc == 1)
+		history(136667765); /* recovery installed a .swap file whose gap the manifest did not allow yet */
 	printf("%" PRIu64 " seeds: %" PRIu64 " rounds, %" PRIu64 " of them failed, %" PRIu64 " restarts\n", last - first + 1,
 	    rounds, failed_rounds, restarts);
 	return 0;
