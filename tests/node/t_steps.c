@@ -252,9 +252,20 @@ START_TEST(a_produce_does_not_wait_for_the_budget_that_it_holds)
 }
 END_TEST
 
+/* Each step takes a millisecond. */
+static int64_t
+ticking_ns(struct rk_env *env)
+{
+	static int64_t now_ns;
+
+	(void)env;
+	return now_ns += 1000000;
+}
+
 START_TEST(a_huge_produce_creates_few_logs_in_a_turn)
 {
 	enum { TINY = 60, ALL = TINY + 9, BYTES = 1000000 };
+	static struct rk_world timed;
 	struct kp_produce_req *q = produce(ALL, 1);
 	struct kp_build large;
 	int32_t logs = 0;
@@ -271,6 +282,9 @@ START_TEST(a_huge_produce_creates_few_logs_in_a_turn)
 			    (struct kp_records){ (uint8_t *)(uintptr_t)batch.at, batch.len, NULL };
 	}
 	rk_wary = false;
+	timed = *one_node()->env->world;
+	timed.now_ns = ticking_ns;
+	one_node()->env->world = &timed;
 	sim_client_ask(&other, KP_PRODUCE, 8, 1, q);
 	for (int64_t until_us = one_sim()->now_us + 60 * ONE_SECOND; logs < TINY;) {
 		int32_t before = logs;

@@ -78,6 +78,7 @@ ran(void *arg, enum rk_err err)
 	refuse_unchecked(e);
 	if (e->growth > 0) /* the request's own bytes are counted already */
 		api_pace_bytes(e->call, e->growth);
+	e->bulk |= rk_limit_exceeded(PRODUCE_BULK_BYTES, e->growth);
 	release(e);
 	e->done(e);
 }
@@ -187,6 +188,7 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	rk_list_init(&e->link);
 	rk_list_add(&s->checking, &e->link);
 	e->waited = true;
+	e->bulk = needs.bulk;
 	e->growth = 0;
 	e->deadline = (struct rk_timer){ .at_ms = INT64_MAX, .fire = on_deadline };
 	rk_timer_set(s->timers, &e->deadline, rk_now(s->env) + DEADLINE_MS);

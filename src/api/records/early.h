@@ -12,6 +12,7 @@ struct api_early {
 	void (*done)(struct api_early *); /* once, from the loop; the connection may be gone */
 	struct core_early **at; /* of the request's partitions in their order, NULL: not checked; itself NULL: none is */
 	bool waited;            /* topics and their configs may have changed since api_early */
+	bool bulk;              /* the request is large, or has grown by recompression */
 	/* early.c's */
 	struct rk_task task;
 	struct rk_timer deadline;

@@ -584,10 +584,16 @@ append_late(void *arg)
 	api_finish(c);
 }
 
+/* Much to write waits for its turn among the long requests, and for the end of its tenant's pause. */
 static void
 checked(struct api_early *e)
 {
-	api_charged(e->call, append_late, rk_of(e, struct produce, early));
+	struct produce *w = rk_of(e, struct produce, early);
+
+	if (e->bulk)
+		(void)api_steps_pause(&w->steps);
+	else
+		api_charged(e->call, append_late, w);
 }
 
 static void
