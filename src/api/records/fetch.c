@@ -478,7 +478,8 @@ answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one,
 	o->aborted_transactions.len = w->at == NULL ? 0 : -1;
 	if (err == RK_OK && rk_min(w->max_bytes, *budget) < 0)
 		err = RK_UNKNOWN_SERVER_ERROR;
-	int64_t stable = err == RK_OK ? core_stable(w->at) : -1, limit = err == RK_OK ? limit_of(f, w->at) : -1;
+	int64_t stable = err == RK_OK ? core_stable(w->at) : -1;
+	int64_t limit = err != RK_OK || f->committed ? stable : limit_of(f, w->at);
 	if (err == RK_OK && limit < 0)
 		err = RK_KAFKA_STORAGE_ERROR;
 	o->preferred_read_replica = err == RK_OK && at.epoch < 0 ? nearer(f, w) : -1;
