@@ -772,18 +772,24 @@ START_TEST(only_current_and_valid_log_reports_elect)
 }
 END_TEST
 
+/* For t-0 in its current leader epoch. */
+static void
+send_report(int32_t broker, struct kp_report_log_ends_req_partitions part)
+{
+	struct kp_report_log_ends_res res = { 0 };
+
+	part.topic_id = id_of("t");
+	part.leader_epoch = now("t", 0).leader_epoch;
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 }, { 0 } }, &res);
+	ck_assert_int_eq(res.error_code, 0);
+}
+
 /* The log has one epoch, and all of it is committed. */
 static void
 report_committed(int32_t broker, enum meta_log_trust trust, int64_t end)
 {
-	struct kp_partition_record p = now("t", 0);
-	struct kp_report_log_ends_req_partitions part = { .topic_id = p.topic_id, .leader_epoch = p.leader_epoch,
-		.trust = (int8_t)trust, .end_offset = end, .high_watermark = end,
-		.epochs = { &(struct kp_report_log_ends_req_partitions_epochs){ 0 }, 1 } };
-	struct kp_report_log_ends_res res = { 0 };
-
-	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 }, { 0 } }, &res);
-	ck_assert_int_eq(res.error_code, 0);
+	send_report(broker, (struct kp_report_log_ends_req_partitions){ .trust = (int8_t)trust, .end_offset = end,
+	    .high_watermark = end, .epochs = { &(struct kp_report_log_ends_req_partitions_epochs){ 0 }, 1 } });
 }
 
 START_TEST(a_raise_repeats_the_election)
@@ -833,14 +839,10 @@ END_TEST
 static void
 report_branch(int32_t broker, int32_t leader_epoch, int64_t high, int64_t end)
 {
-	struct kp_partition_record p = now("t", 0);
 	struct kp_report_log_ends_req_partitions_epochs epochs[] = { { leader_epoch, 5, 0 }, { 0 } };
-	struct kp_report_log_ends_req_partitions part = { .topic_id = p.topic_id, .leader_epoch = p.leader_epoch,
-		.trust = META_LOG_CRASHED, .end_offset = end, .high_watermark = high, .epochs = { epochs, 2 } };
-	struct kp_report_log_ends_res res = { 0 };
 
-	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 }, { 0 } }, &res);
-	ck_assert_int_eq(res.error_code, 0);
+	send_report(broker, (struct kp_report_log_ends_req_partitions){ .trust = META_LOG_CRASHED, .end_offset = end,
+	    .high_watermark = high, .epochs = { epochs, 2 } });
 }
 
 /* Broker 2 was away when the branch of epoch 1 was dropped. Broker 1 has crashed before it stored its high watermark.
@@ -879,10 +881,8 @@ START_TEST(deleted_records_show_no_branch)
 	register_reporting(1, 100);
 	register_reporting(2, 200);
 	report_branch(1, 5, 6, _i < 2 ? 6 : 9);
-	struct kp_report_log_ends_req_partitions part = { .topic_id = p.topic_id, .leader_epoch = now("t", 0).leader_epoch,
-		.trust = META_LOG_CRASHED, .end_offset = 9, .high_watermark = 9 };
-	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ 2, epoch(2), { &part, 1 }, { 0 } },
-	    &(struct kp_report_log_ends_res){ 0 });
+	send_report(2, (struct kp_report_log_ends_req_partitions){ .trust = META_LOG_CRASHED, .end_offset = 9,
+	    .high_watermark = 9 });
 	ck_assert_int_eq(now("t", 0).leader < 0, _i == 1);
 }
 END_TEST
