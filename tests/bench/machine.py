@@ -23,13 +23,13 @@ def machine_cpu():
     return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
 
 
-def compiler_threads(pid):
-    """The just-in-time compiler threads of a JVM: {thread ID: CPU seconds}."""
+def thread_cpu(pid: int, name: str = "") -> dict[int, float]:
+    """The CPU seconds of each thread whose name contains that text, by thread ID."""
     found = {}
     for task in glob.glob(f"/proc/{pid}/task/*"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has exited.
-            with open(f"{task}/comm") as name, open(f"{task}/schedstat") as times:
-                if "CompilerThre" in name.read():
+            with open(f"{task}/comm") as comm, open(f"{task}/schedstat") as times:
+                if name in comm.read():
                     found[int(os.path.basename(task))] = int(times.read().split()[0]) / 1e9
     return found
 

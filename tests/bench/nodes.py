@@ -15,7 +15,7 @@ import raw
 import schema
 from cluster import INTEROP, KAFKA, ROOKERY, libs, sh
 from hardware import CloudVolume
-from machine import compiler_threads, process_cpu, resident_mb, unfreed_bytes
+from machine import process_cpu, resident_mb, thread_cpu, unfreed_bytes
 
 BUILD = os.path.dirname(ROOKERY)
 PORT, CONTROLLER_PORT, TLS_PORT, SASL_PORT = 9092, 9093, 9094, 9096
@@ -188,7 +188,8 @@ class Server:
         return max(map(resident_mb, self.pids()))
 
     def compiler_threads(self):
-        return {thread: cpu for pid in self.pids() if self.kind == "kafka" for thread, cpu in compiler_threads(pid).items()}
+        """The just-in-time compiler threads of the JVMs."""
+        return {thread: cpu for pid in self.pids() if self.kind == "kafka" for thread, cpu in thread_cpu(pid, "CompilerThre").items()}
 
     def compiler_cpu(self):
         return sum(self.compiler_threads().values())

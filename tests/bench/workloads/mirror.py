@@ -12,7 +12,7 @@ import raw
 from clients import RECORD, perf_produce, write_to_all
 from cluster import INTEROP, sh
 from long_link import FAR, NEAR, plain_stream, start_delay_line
-from machine import compiler_threads, process_cpu
+from machine import process_cpu, thread_cpu
 from nodes import wait_for, with_listener
 from table import NO_SLOWER, NO_WORSE, OURS, PARTS, Figure, Goal, cpu_per_gb, throughput, workload
 
@@ -91,7 +91,7 @@ class MirrorMaker:
         t.callback(self.process.kill)
 
     def clocks(self):
-        return process_cpu(self.process.pid), sum(compiler_threads(self.process.pid).values())
+        return process_cpu(self.process.pid), sum(thread_cpu(self.process.pid, "CompilerThre").values())
 
     def catch_up(self, offsets):
         before = self.clocks()
