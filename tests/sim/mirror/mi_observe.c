@@ -1,7 +1,7 @@
 /* mi_observe.c - feeds the model from the leaders' high watermarks and disks. See mirror.h.
  *
- * It runs after each round of a node's events, so the model has every committed batch before a client or the other
- * cluster can receive it. It never opens a log or reads through the node. */
+ * It runs whenever a leader commits, and after each round of a node's events. So the model has every committed batch
+ * before a client or the other cluster can receive it. It never opens a log or reads through the node. */
 #include "src/mirror/inside.h"
 #include "src/node/inside.h"
 #include "storage/log/log_in.h"
@@ -114,23 +114,18 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 static void
 observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 {
-	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
-	bool was_read_only = l->read_only_at[n->id - 1];
-
-	l->led_by[n->id - 1] = p->leads && !core_truncating(p); /* such a leader serves nobody */
 	l->epoch_at[n->id - 1] = p->leader_epoch;
-	l->read_only_at[n->id - 1] = core_read_only(p);
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));
-	if (p->leads && !core_truncating(p) && p->leader_epoch >= l->epoch)
-		check_leader(l, n, p);
-	if (p->log == NULL || core_truncating(p) || p->high <= l->high || p->leader_epoch < l->cut_epoch)
+	if (!p->leads || core_truncating(p)) /* such a leader serves nobody */
 		return;
-	if (p->leads || (led && l->leader == n->id)) {
-		l->still_stopped = l->site->undid_stop && (!core_read_only(p) || !was_read_only);
-		scan(n, &(struct scan){ l, p, 0 }, mi_end(l), commit_batch);
-		mi_advance(l, p->high);
-	}
+	if (p->leader_epoch >= l->epoch)
+		check_leader(l, n, p);
+	if (p->log == NULL || p->high <= l->high || p->leader_epoch < l->cut_epoch)
+		return;
+	l->still_stopped = l->site->undid_stop && !core_read_only(p);
+	scan(n, &(struct scan){ l, p, 0 }, mi_end(l), commit_batch);
+	mi_advance(l, p->high);
 }
 
 static void
@@ -163,6 +158,24 @@ mi_observe(struct cl_node *n)
 			mi_check_retention(&s->log[t][i], known);
 			observe_partition(&s->log[t][i], n, p);
 		}
+	}
+}
+
+void __real_core_raise_high(struct core_partition *, int64_t offset);
+void __wrap_core_raise_high(struct core_partition *, int64_t offset);
+
+/* By the end of the round, the leader may have resigned, or its topic may have become read-only. */
+void
+__wrap_core_raise_high(struct core_partition *p, int64_t offset)
+{
+	__real_core_raise_high(p, offset);
+	if (mi.sim == NULL || !p->leads || p->index >= MI_PARTS || mi_failed())
+		return;
+	for (struct mi_site *s = mi.site; s < mi.site + MI_SITES; s++) {
+		struct cl_node *n = &s->cl->node[p->leader - 1];
+		for (uint32_t t = 0; n->node != NULL && n->node->core == p->topic->core && t < mi.plan.topics; t++)
+			if (rk_str_is(p->topic->name, s->cl->topic[t].name))
+				observe_partition(&s->log[t][p->index], n, p);
 	}
 }
 

@@ -87,8 +87,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t cut_epoch;      /* of the latest truncation; -1: there was none */
 	int32_t mirror_epoch;   /* records in lower epochs were written before the fail-back; 0: there was none */
-	bool led_by[CL_NODES], read_only_at[CL_NODES]; /* in the node's previous round */
-	int32_t epoch_at[CL_NODES];         /* the leader epoch in its metadata then */
+	int32_t epoch_at[CL_NODES];         /* the leader epoch in each node's metadata */
 	bool unsynced;                      /* the latest leader has unsynced batches below high */
 	bool filled;            /* it has held a batch, and has not started over since */
 	bool unclean;           /* an unclean election was requested */
