@@ -32,11 +32,12 @@ mi_extra_configure(struct mi_site *s, int8_t type, const char *name, const char 
 	return (r != NULL && r->responses.len == 1 && r->responses.at->error_code == 0) || mi_waiting("%s is not set", key);
 }
 
+/* cl_config.c changes the brokers' defaults, so the topic overrides those that the scripts rely on. */
 bool
 mi_extra_create(struct mi_site *s, const char *key, const char *value)
 {
 	struct kp_create_topics_req_topics_configs configs[] = { { rk_str_of(key), rk_str_of(value) },
-		{ rk_lit("write.caching"), rk_lit("false") } };
+		{ rk_lit("write.caching"), rk_lit("false") }, { rk_lit("retention.bytes"), rk_lit("-1") } };
 	struct kp_create_topics_req_topics t = { .name = name_at(s), .num_partitions = 1,
 		.replication_factor = s->cl->plan.factor, .configs = { configs, rk_countof(configs) } };
 	const struct kp_create_topics_res *r = mi_call(s, -1, KP_CREATE_TOPICS,
