@@ -1,5 +1,6 @@
 /* t_compare.c - which replica a comparison of logs elects, and when it waits. */
 #include "src/meta/election/compare.h"
+#include "src/meta/image.h"
 #include "tests/claim.h"
 
 enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
@@ -167,6 +168,7 @@ static const struct {
 static struct meta_verdict
 verdict(const struct meta_contender *replica, enum meta_await await, int32_t unclean_epoch)
 {
+	const struct kp_partition_record partition = { .leader_epoch = LAST_EPOCH + 1, .unclean_epoch = unclean_epoch };
 	struct meta_contender all[REPLICAS];
 	struct meta_log_report log[REPLICAS];
 
@@ -176,8 +178,7 @@ verdict(const struct meta_contender *replica, enum meta_await await, int32_t unc
 		if (all[i].log == NULL)
 			continue;
 		log[i] = *all[i].log;
-		log[i].current = log[i].epoch[0].epoch == LAST_EPOCH;
-		log[i].age = log[i].epochs > 0 && log[i].epoch[0].epoch < unclean_epoch ? META_BEFORE_DROP : META_AFTER_DROP;
+		meta_date_log(&log[i], &partition);
 		all[i].log = &log[i];
 	}
 	if (!all[0].live)

@@ -44,10 +44,14 @@ struct meta_log_report {
 	bool incomplete;     /* the replica lacks segments, and is offline. The report describes the last record that it had */
 	/* The last leader epochs that have records, the newest first. None begins below the log start. */
 	struct kp_epoch epoch[META_REPORT_EPOCHS];
-	/* The controller derives these from the partition's record. */
+	/* meta_date_log derives these. */
 	bool current; /* the log has records of the partition's last leader */
 	enum meta_log_age age;
 };
+
+/* Sets current and age from the record of the partition, which has no leader. */
+struct kp_partition_record;
+void meta_date_log(struct meta_log_report *, const struct kp_partition_record *);
 
 struct meta_contender {
 	int32_t id;

@@ -330,34 +330,16 @@ log_of(const struct work *w, int32_t id)
 	return report_of(w, id, false);
 }
 
-/* Records that a mirror or a restore has copied keep their epochs, which do not tell when they were copied. Deleted
- * records have no epochs. */
-static enum meta_log_age
-age_of(const struct kp_partition_record *r, const struct meta_log_report *log)
-{
-	int64_t drop_epoch = rk_max(r->unclean_epoch, rk_max(r->restore_epoch, r->truncation_epoch));
-
-	if (log->epochs == 0)
-		return drop_epoch > 0 && log->end > 0 && log->trust != META_LOG_TRUSTED ? META_MAYBE_BEFORE_DROP : META_AFTER_DROP;
-	if (log->epoch[0].epoch < r->unclean_epoch && !kp_history_promoted(r->unclean_epoch, r->leader_epoch))
-		return META_BEFORE_DROP;
-	return log->epoch[0].epoch < drop_epoch ? META_MAYBE_BEFORE_DROP : META_AFTER_DROP;
-}
-
 static const struct meta_log_report *
 contending_log(const struct work *w, int32_t id)
 {
 	const struct meta_log_report *reported = log_of(w, id);
 	struct meta_log_report *log;
-	int32_t led_epoch = w->old->leader_epoch - 1;
 
 	if (reported == NULL || (log = rk_arena_get(w->arena, 1, sizeof *log)) == NULL)
 		return NULL;
 	*log = *reported;
-	/* A leader ends a mirror's transactions with markers in its closing epoch. */
-	log->current = log->epochs > 0
-	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == kp_history_closing_epoch(led_epoch));
-	log->age = age_of(w->old, log);
+	meta_date_log(log, w->old);
 	return log;
 }
 
