@@ -3,9 +3,9 @@
  * 1. The quorum fails for at least three broker sessions. Separate controllers are killed, lose power, are paused or
  *    are cut off. Combined nodes keep running, but their controller listeners are unreachable. Every kind of client in
  *    the seed must make progress in each session.
- * 2. In half of the seeds the quorum returns, and no partition may be suspended while it does. Then some brokers are
- *    cut off from the controllers only, so that leaders are deposed while their followers can still reach them. In the
- *    other seeds the quorum returns during the usual faults.
+ * 2. In half of the seeds the quorum returns while the disks have no faults, and no partition may be suspended. Then
+ *    some brokers are cut off from the controllers only, so that leaders are deposed while their followers can still
+ *    reach them. In the other seeds the quorum returns during the usual faults.
  *
  * All the time, and also with --hang, a probe asks any broker for the end of a partition, without a leader epoch.
  * A broker whose lease has expired must never respond with less than was acknowledged before the request was sent. */
@@ -257,6 +257,14 @@ leases_expired(const struct cl *cl)
 	return count;
 }
 
+/* A follower whose write is too slow to wait for drops the partition, and its leader must then suspend it. */
+static void
+set_direct_trouble(struct cl *cl, uint32_t trouble)
+{
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		n->w.direct_trouble = trouble;
+}
+
 static void
 expect_no_suspension(struct cl *cl)
 {
@@ -341,8 +349,11 @@ outage(struct cl *cl)
 		cl_after(cl, sim_below(cl->sim, cl->plan.chaos_us), quorum_returns, cl);
 		return;
 	}
+	set_direct_trouble(cl, 0);
+	cl_outage_run(cl, 2 * SECOND); /* earlier suspensions end */
 	quorum_returns(cl, false);
 	expect_renewal(cl, how);
+	set_direct_trouble(cl, SIM_DIRECT_TROUBLE);
 	expect_progress(cl, "after the controller outage");
 	for (int64_t n = 1 + sim_below(cl->sim, 3); n > 0; n--)
 		split(cl);
