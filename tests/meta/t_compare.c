@@ -158,6 +158,9 @@ static const struct {
 	{ "a snapshot of the dropped branch", 0, { { FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
 	{ "the same if both branches are older", WAITS, { { ELR, FORK(2, 5, 20) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
 	{ "an empty log on the dropped branch", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { EMPTY(CRASHED, 9) } } },
+	{ "an empty log that was stopped cleanly", WAITS,
+	    { { LED, EMPTY(LOST, 0) }, { FORK(UNCLEAN_EPOCH, 6, 6) }, { EMPTY(TRUSTED, 9) } } },
+	{ "a member that omits its epochs", 1, { { ELR, FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, EMPTY(TRUSTED, 9) }, { DOWN } } },
 	{ "the winner may be a snapshot too", WAITS, { { ELR, FORK(2, 9, 9) }, { FORK(1, 5, 7) }, { TRUNK } } },
 	{ "an incomplete member that knows neither branch", WAITS,
 	    { { ELR, REPORT(LOST, 0, 0, 5, 5, .incomplete = true) }, { FORK(1, 9, 9) }, { FORK(UNCLEAN_EPOCH, 5, 6) } } },
@@ -178,7 +181,7 @@ verdict(const struct meta_contender *replica, enum meta_await await, int32_t unc
 		if (all[i].log == NULL)
 			continue;
 		log[i] = *all[i].log;
-		meta_date_log(&log[i], &partition);
+		meta_date_log(&log[i], &partition, all[i].electable);
 		all[i].log = &log[i];
 	}
 	if (!all[0].live)

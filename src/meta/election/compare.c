@@ -5,28 +5,29 @@
 /* --- one log */
 
 /* Records that a mirror or a restore has copied keep their epochs, which do not tell when they were copied. Deleted
- * records have no epochs. */
+ * records have no epochs. A trusted member omits its epochs, but is on the current branch. */
 static enum meta_log_age
-age_of(const struct kp_partition_record *r, const struct meta_log_report *log)
+age_of(const struct kp_partition_record *r, const struct meta_log_report *log, bool electable)
 {
 	int64_t drop_epoch = rk_max(r->unclean_epoch, rk_max(r->restore_epoch, r->truncation_epoch));
+	bool in_sync = electable && log->trust == META_LOG_TRUSTED;
 
 	if (log->epochs == 0)
-		return drop_epoch > 0 && log->end > 0 && log->trust != META_LOG_TRUSTED ? META_MAYBE_BEFORE_DROP : META_AFTER_DROP;
+		return drop_epoch > 0 && log->end > 0 && !in_sync ? META_MAYBE_BEFORE_DROP : META_AFTER_DROP;
 	if (log->epoch[0].epoch < r->unclean_epoch && !kp_history_promoted(r->unclean_epoch, r->leader_epoch))
 		return META_BEFORE_DROP;
 	return log->epoch[0].epoch < drop_epoch ? META_MAYBE_BEFORE_DROP : META_AFTER_DROP;
 }
 
 void
-meta_date_log(struct meta_log_report *log, const struct kp_partition_record *r)
+meta_date_log(struct meta_log_report *log, const struct kp_partition_record *r, bool electable)
 {
 	int32_t led_epoch = r->leader_epoch - 1;
 
 	/* A leader ends a mirror's transactions with markers in its closing epoch. */
 	log->current = log->epochs > 0
 	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == kp_history_closing_epoch(led_epoch));
-	log->age = age_of(r, log);
+	log->age = age_of(r, log, electable);
 }
 
 /* --- two logs */

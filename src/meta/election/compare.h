@@ -51,7 +51,7 @@ struct meta_log_report {
 
 /* Sets current and age from the record of the partition, which has no leader. */
 struct kp_partition_record;
-void meta_date_log(struct meta_log_report *, const struct kp_partition_record *);
+void meta_date_log(struct meta_log_report *, const struct kp_partition_record *, bool electable);
 
 struct meta_contender {
 	int32_t id;

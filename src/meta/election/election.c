@@ -339,7 +339,7 @@ contending_log(const struct work *w, int32_t id)
 	if (reported == NULL || (log = rk_arena_get(w->arena, 1, sizeof *log)) == NULL)
 		return NULL;
 	*log = *reported;
-	meta_date_log(log, w->old);
+	meta_date_log(log, w->old, meta_is_electable(&w->now, id));
 	return log;
 }
 
