@@ -156,16 +156,24 @@ static const struct {
 	{ "both branches are older", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { TRUNK } } },
 	{ "the winner has no branch", 1, { { ELR, TRUNK }, { FORK(1, 9, 9) }, { TRUNK } } },
 	{ "a snapshot of the dropped branch", 0, { { FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
+	{ "the same with an old high watermark", 2, { { ELR, FORK(1, 9, 9) }, { TRUNK }, { FORK(UNCLEAN_EPOCH, 5, 6) } } },
 	{ "the same if both branches are older", WAITS, { { ELR, FORK(2, 5, 20) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
 	{ "an empty log on the dropped branch", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { EMPTY(CRASHED, 9) } } },
 	{ "an empty log that was stopped cleanly", WAITS,
 	    { { LED, EMPTY(LOST, 0) }, { FORK(UNCLEAN_EPOCH, 6, 6) }, { EMPTY(TRUSTED, 9) } } },
 	{ "a member that omits its epochs", 1, { { ELR, FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, EMPTY(TRUSTED, 9) }, { DOWN } } },
 	{ "the winner may be a snapshot too", WAITS, { { ELR, FORK(2, 9, 9) }, { FORK(1, 5, 7) }, { TRUNK } } },
-	{ "an incomplete member that knows neither branch", WAITS,
+	{ "an incomplete member that knows neither branch", 2,
 	    { { ELR, REPORT(LOST, 0, 0, 5, 5, .incomplete = true) }, { FORK(1, 9, 9) }, { FORK(UNCLEAN_EPOCH, 5, 6) } } },
 	{ "in place of an incomplete member", WAITS,
 	    { { ELR, REPORT(LOST, 2, 5, 5, 6, .incomplete = true) }, { FORK(3, 9, 9) }, { FORK(2, 5, 6) } } },
+};
+
+/* Replica 2 has records from after that election. The reports are no proof. */
+static const struct meta_contender guesses[][REPLICAS] = {
+	{ { ELR, EMPTY(CRASHED, 9) }, { DOWN }, { ELR, FORK(UNCLEAN_EPOCH, 6, 6) } },
+	{ { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 9) }, { FORK(UNCLEAN_EPOCH, 6, 6) } },
+	{ { ELR, FORK(1, 9, 9) }, { DOWN }, { FORK(UNCLEAN_EPOCH, 5, 6) } },
 };
 
 static struct meta_verdict
@@ -215,6 +223,14 @@ START_TEST(a_dropped_branch_replaces_no_other)
 }
 END_TEST
 
+START_TEST(a_guess_prefers_the_newer_branch)
+{
+	ck_assert_int_eq(verdict(guesses[_i], META_AWAIT_ALL, UNCLEAN_EPOCH).leader, WAITS);
+	ck_assert_int_eq(verdict(guesses[_i], META_AWAIT_LIVE, UNCLEAN_EPOCH).leader, 2);
+	ck_assert_int_eq(verdict(guesses[_i], META_AWAIT_NONE, UNCLEAN_EPOCH).leader, 2);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -224,6 +240,7 @@ main(void)
 	tcase_add_loop_test(t, the_best_log_is_elected, 0, (int)rk_countof(cases));
 	tcase_add_loop_test(t, only_an_operator_allows_a_guess, 0, (int)rk_countof(forks));
 	tcase_add_loop_test(t, a_dropped_branch_replaces_no_other, 0, (int)rk_countof(dropped));
+	tcase_add_loop_test(t, a_guess_prefers_the_newer_branch, 0, (int)rk_countof(guesses));
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

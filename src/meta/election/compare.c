@@ -30,6 +30,13 @@ meta_date_log(struct meta_log_report *log, const struct kp_partition_record *r, 
 	log->age = age_of(r, log, electable);
 }
 
+/* The log is empty, and its offsets may be those of a dropped branch. */
+static bool
+hides_branch(const struct meta_log_report *log)
+{
+	return log->epochs == 0 && log->age != META_AFTER_DROP;
+}
+
 /* --- two logs */
 
 /* The report says nothing about earlier offsets. */
@@ -80,11 +87,20 @@ commits_beyond(const struct meta_log_report *log, const struct meta_log_report *
 	return log->high > other->end;
 }
 
+/* True if the other log's end and high watermark do not count against this log, because of a drop. */
+static bool
+outdates(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return log->epochs > 0 && log->age == META_AFTER_DROP && (other->age == META_BEFORE_DROP || hides_branch(other));
+}
+
 /* A later epoch alone proves nothing: unlike in Raft, a leader commits the records of earlier epochs without one of its
  * own, while a deposed leader may keep uncommitted records of an epoch in between. */
 static bool
 is_better(const struct meta_log_report *log, const struct meta_log_report *other)
 {
+	if (outdates(log, other) || outdates(other, log))
+		return outdates(log, other);
 	if (meta_log_covers(other, log))
 		return false;
 	if (meta_log_covers(log, other))
@@ -95,7 +111,7 @@ is_better(const struct meta_log_report *log, const struct meta_log_report *other
 }
 
 /* A replica that is not electable may be on a branch that was dropped. It replaces a candidate only if it continues the
- * candidate's log, or has committed records of a later epoch that were not dropped. */
+ * candidate's log, outdates its records, or has committed records of a later epoch that were not dropped. */
 static bool
 supersedes(const struct meta_log_report *log, const struct meta_log_report *candidate)
 {
@@ -103,7 +119,7 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 		return false;
 	if (candidate->epochs == 0)
 		return candidate->end == 0 || log->high > candidate->end;
-	return log->epochs > 0 && (meta_log_covers(log, candidate)
+	return log->epochs > 0 && (meta_log_covers(log, candidate) || outdates(log, candidate)
 	    || (log->age == META_AFTER_DROP && log->epoch[0].epoch > candidate->epoch[0].epoch
 		&& commits_beyond(log, candidate)));
 }
