@@ -882,8 +882,10 @@ START_TEST(deleted_records_show_no_branch)
 	register_reporting(2, 200);
 	report_branch(1, 5, 6, _i < 2 ? 6 : 9);
 	send_report(2, (struct kp_report_log_ends_req_partitions){ .trust = META_LOG_CRASHED, .end_offset = 9,
-	    .high_watermark = 9 });
-	ck_assert_int_eq(now("t", 0).leader < 0, _i == 1);
+	    .high_watermark = 9, .log_start = 9, .deleted_below = 9 });
+	ck_assert_int_eq(now("t", 0).leader, _i == 0 ? 2 : _i == 1 ? -1 : 1);
+	if (_i == 2) /* a member would keep its log start, and impose it after a failover */
+		EMPTY(now("t", 0), eligible_leader_replicas);
 }
 END_TEST
 

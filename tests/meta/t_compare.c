@@ -18,8 +18,8 @@ enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
 		.epochs = 1, .epoch = { { epoch_, start_, 0 } }, __VA_ARGS__ }
 #define FROM(how, start, high, end) .live = true, REPORT(how, 0, start, high, end, .deleted = start)
 #define COPY(end, former) .live = true, REPORT(LOST, 0, 0, end, end, .former_high = former)
-#define ALL_DELETED(at) \
-	.live = true, .log = &(const struct meta_log_report){ META_LOG_TRUSTED, 0, at, at, at, .deleted = at }
+#define DELETED(how, at) \
+	.live = true, .log = &(const struct meta_log_report){ META_LOG_##how, 0, at, at, at, .deleted = at }
 #define INCOMPLETE(epoch, start, end) REPORT(LOST, epoch, start, end, end, .deleted = start, .incomplete = true)
 #define ELR .electable = true
 #define LED .led = true
@@ -60,7 +60,7 @@ static const struct {
 	{ "a later start on one replica only", 1, 1,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(TRUSTED, 0, 5, 5) } } },
 	{ "a later start of an empty log, which may be from a dropped branch", 0, 0,
-	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 0, 5, 5) }, { ALL_DELETED(5) } } },
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 0, 5, 5) }, { DELETED(TRUSTED, 5) } } },
 	{ "a later start after a loss of files", 0, 0,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { FROM(LOST, 3, 5, 5) }, { FROM(TRUSTED, 0, 5, 5) } } },
 	{ "a new disk and a partial copy", WAITS, 1,
@@ -161,6 +161,14 @@ static const struct {
 	{ "an empty log on the dropped branch", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { EMPTY(CRASHED, 9) } } },
 	{ "an empty log that was stopped cleanly", WAITS,
 	    { { LED, EMPTY(LOST, 0) }, { FORK(UNCLEAN_EPOCH, 6, 6) }, { EMPTY(TRUSTED, 9) } } },
+	{ "an empty member with the same end", 0,
+	    { { ELR, FORK(UNCLEAN_EPOCH, 9, 9) }, { ELR, DELETED(CRASHED, 9) }, { DOWN } } },
+	{ "the same if it is the first", 2, { { ELR, DELETED(CRASHED, 9) }, { DOWN }, { ELR, FORK(UNCLEAN_EPOCH, 5, 9) } } },
+	{ "the same if the winner has no new record", 2, { { ELR, DELETED(CRASHED, 9) }, { DOWN }, { ELR, FORK(2, 5, 9) } } },
+	{ "the same if it is the only member", WAITS,
+	    { { ELR, DELETED(CRASHED, 9) }, { EMPTY(LOST, 0) }, { FORK(UNCLEAN_EPOCH, 9, 9) } } },
+	{ "the same if there is no member", 2,
+	    { { LED, EMPTY(LOST, 0) }, { DELETED(TRUSTED, 9) }, { FORK(UNCLEAN_EPOCH, 9, 9) } } },
 	{ "a member that omits its epochs", 1, { { ELR, FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, EMPTY(TRUSTED, 9) }, { DOWN } } },
 	{ "the winner may be a snapshot too", WAITS, { { ELR, FORK(2, 9, 9) }, { FORK(1, 5, 7) }, { TRUNK } } },
 	{ "an incomplete member that knows neither branch", 2,
@@ -173,6 +181,7 @@ static const struct {
 static const struct meta_contender guesses[][REPLICAS] = {
 	{ { ELR, EMPTY(CRASHED, 9) }, { DOWN }, { ELR, FORK(UNCLEAN_EPOCH, 6, 6) } },
 	{ { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 9) }, { FORK(UNCLEAN_EPOCH, 6, 6) } },
+	{ { ELR, DELETED(CRASHED, 9) }, { DOWN }, { FORK(UNCLEAN_EPOCH, 9, 9) } },
 	{ { ELR, FORK(1, 9, 9) }, { DOWN }, { FORK(UNCLEAN_EPOCH, 5, 6) } },
 };
 

@@ -30,9 +30,8 @@ meta_date_log(struct meta_log_report *log, const struct kp_partition_record *r, 
 	log->age = age_of(r, log, electable);
 }
 
-/* The log is empty, and its offsets may be those of a dropped branch. */
-static bool
-hides_branch(const struct meta_log_report *log)
+bool
+meta_log_hides_branch(const struct meta_log_report *log)
 {
 	return log->epochs == 0 && log->age != META_AFTER_DROP;
 }
@@ -91,7 +90,9 @@ commits_beyond(const struct meta_log_report *log, const struct meta_log_report *
 static bool
 outdates(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	return log->epochs > 0 && log->age == META_AFTER_DROP && (other->age == META_BEFORE_DROP || hides_branch(other));
+	if (meta_log_hides_branch(other))
+		return log->epochs > 0 && (log->age == META_AFTER_DROP || log->end == other->end);
+	return log->epochs > 0 && log->age == META_AFTER_DROP && other->age == META_BEFORE_DROP;
 }
 
 /* A later epoch alone proves nothing: unlike in Raft, a leader commits the records of earlier epochs without one of its
@@ -118,7 +119,8 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 	if (!is_better(log, candidate))
 		return false;
 	if (candidate->epochs == 0)
-		return candidate->end == 0 || log->high > candidate->end;
+		return candidate->end == 0 || log->high > candidate->end
+		    || (log->high == candidate->end && outdates(log, candidate));
 	return log->epochs > 0 && (meta_log_covers(log, candidate) || outdates(log, candidate)
 	    || (log->age == META_AFTER_DROP && log->epoch[0].epoch > candidate->epoch[0].epoch
 		&& commits_beyond(log, candidate)));
@@ -202,8 +204,8 @@ best_successor(const struct election *e, const struct meta_contender *candidate)
 }
 
 /* Among equal logs, the one with the latest start, below which the others then delete their records. The manifest
- * protects that offset, but a loss of files can raise it too. An empty log outside the ISR and the ELR may have it from
- * a dropped branch. */
+ * protects that offset, but a loss of files can raise it too. An empty log may have it from a dropped branch,
+ * unless it is a member's and there was no drop. */
 static const struct meta_contender *
 latest_start(const struct election *e, const struct meta_contender *best)
 {
@@ -211,8 +213,8 @@ latest_start(const struct election *e, const struct meta_contender *best)
 		return best;
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
 		if (c->log != NULL && c->log->trust != META_LOG_LOST && missed_deletion(best->log, c->log)
-		    && (c->electable || c->log->epochs > 0) && c->log->end == best->log->end
-		    && meta_log_covers(c->log, best->log))
+		    && (c->electable || c->log->epochs > 0) && !meta_log_hides_branch(c->log)
+		    && c->log->end == best->log->end && meta_log_covers(c->log, best->log))
 			best = c;
 	return best;
 }
@@ -233,8 +235,8 @@ had_more(const struct election *e, const struct meta_log_report *log)
 static bool
 has_commits_of(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	if (meta_log_covers(log, other)) /* an empty log may have deleted other records than those of a shorter one */
-		return log->age == META_AFTER_DROP || log->epochs > 0 || other->epochs == 0 || log->end == other->end;
+	if (meta_log_covers(log, other)) /* an empty log may have deleted other records at the same offsets */
+		return !meta_log_hides_branch(log) || other->epochs == 0;
 	if (log->age != META_AFTER_DROP)
 		return false;
 	if (log->epochs > 0 && other->age == META_BEFORE_DROP)

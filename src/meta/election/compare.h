@@ -96,6 +96,9 @@ struct meta_verdict meta_compare_logs(const struct meta_contender *, int32_t cou
 struct meta_verdict meta_replace_incomplete(const struct meta_contender *, int32_t count,
     const struct meta_contender *incomplete);
 
+/* True if the log is empty, and its offsets may be those of a dropped branch. */
+bool meta_log_hides_branch(const struct meta_log_report *);
+
 /* True if the log has every record that the other one has not deleted. */
 bool meta_log_covers(const struct meta_log_report *, const struct meta_log_report *other);
 #endif

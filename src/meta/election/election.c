@@ -384,11 +384,30 @@ elect_by_logs(struct work *w, int32_t first_id)
 	return w->verdict.leader;
 }
 
+/* A member keeps its log start when it follows, and would impose it after a failover. Any other replica verifies it. */
+static bool
+has_doubtful_start(const struct work *w, int32_t id, int32_t leader)
+{
+	const struct meta_log_report *log = contending_log(w, id), *elected = log_of(w, leader);
+
+	return log != NULL && meta_log_hides_branch(log) && (elected == NULL || elected->start < log->start);
+}
+
+static void
+disqualify(struct work *w, int32_t id)
+{
+	struct meta_ids rest;
+
+	if (sift(w, w->now.isr.at, w->now.isr.len, &id, 1, false, &rest))
+		SET(isr, rest);
+	if (sift(w, w->now.eligible_leader_replicas.at, w->now.eligible_leader_replicas.len, &id, 1, false, &rest))
+		SET(eligible_leader_replicas, rest);
+}
+
 static int32_t
 elect(struct work *w)
 {
 	int32_t leader = elect_by_metadata(w);
-	struct meta_ids elr;
 
 	if (leader < 0 && compares_logs(w) && report_of(w, only_candidate(w), true) != NULL)
 		leader = only_candidate(w);
@@ -397,9 +416,11 @@ elect(struct work *w)
 	if (leader < 0 || (w->old->leader >= 0 && meta_has(w->now.isr.at, w->now.isr.len, leader)) || !compares_logs(w))
 		return leader;
 	leader = elect_by_logs(w, leader);
-	if (leader >= 0 && sift(w, w->now.eligible_leader_replicas.at, w->now.eligible_leader_replicas.len,
-	    &w->verdict.lacking, 1, false, &elr))
-		SET(eligible_leader_replicas, elr);
+	for (int32_t i = 0; leader >= 0 && i < w->now.replicas.len; i++) {
+		int32_t id = w->now.replicas.at[i];
+		if (id != leader && (id == w->verdict.lacking || has_doubtful_start(w, id, leader)))
+			disqualify(w, id);
+	}
 	return leader;
 }
 
