@@ -358,12 +358,28 @@ END_TEST
 START_TEST(without_the_policy_no_classic_member_joins_consumers)
 {
 	join(&c[0]);
-	t_conf->group_consumer_migration_policy = "upgrade";
+	t_conf->group_consumer_migration_policy = "disabled";
 	ck_assert_int_eq(classic_join(&c[1]), refusal(RK_INCONSISTENT_GROUP_PROTOCOL));
 	ck_assert_int_eq(group()->consumers->count, 1);
 	t_conf->group_consumer_migration_policy = "bidirectional";
 	c[1].epoch = 0;
 	ck_assert_int_eq(classic_join(&c[1]), refusal(RK_MEMBER_ID_REQUIRED));
+}
+END_TEST
+
+START_TEST(a_classic_member_rejoins_under_the_upgrade_policy)
+{
+	t_conf->group_consumer_migration_policy = "upgrade";
+	classic_come(&c[1]);
+	ck_assert_int_eq(classic_sync(&c[1], rk_lit("")), 0);
+	join(&c[0]);
+	ck_assert_int_eq(classic_beat(&c[1]), refusal(RK_REBALANCE_IN_PROGRESS));
+	ck_assert_int_eq(classic_join(&c[1]), 0);
+	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), 0);
+	ck_assert_int_eq(count(&c[1]), 2);
+	leave(&c[0]);
+	ck_assert_int_eq(group()->kind, COORD_GROUP_CONSUMER);
+	t_conf->group_consumer_migration_policy = "bidirectional";
 }
 END_TEST
 
@@ -421,7 +437,7 @@ main(void)
 		a_removed_classic_member_learns_that_it_has_lost_its_partitions,
 		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
 		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes,
-		classic_members_alone_get_a_new_assignment };
+		a_classic_member_rejoins_under_the_upgrade_policy, classic_members_alone_get_a_new_assignment };
 
 	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), begin, group_over);
 }
