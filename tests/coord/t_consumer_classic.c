@@ -408,6 +408,56 @@ START_TEST(classic_members_alone_get_a_new_assignment)
 }
 END_TEST
 
+/* The member with the consumer protocol has left, or is silent. */
+static void
+classic_member_gets_an_added_partition(bool leaves)
+{
+	struct kp_partition_record p;
+
+	t_conf->group_consumer_migration_policy = "upgrade";
+	c[0].topics = "u";
+	join(&c[0]);
+	pass(1100);
+	classic_come(&c[1]);
+	if (leaves) {
+		leave(&c[0]);
+		pass(1100);
+		ck_assert_int_eq(classic_join(&c[1]), 0);
+	}
+	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), 0);
+	pass(1100);
+	ck_assert_int_eq(classic_beat(&c[1]), 0);
+	kp_defaults(&kp_partition_record_d, &p);
+	p.partition_id = 4;
+	memset(p.topic_id.id, 0x11, sizeof p.topic_id.id);
+	p.replicas.at = p.isr.at = (int32_t[]){ 1 };
+	p.replicas.len = p.isr.len = 1;
+	p.leader = 1;
+	p.leader_epoch = p.partition_epoch = 0;
+	p.directories.at = (struct rk_uuid[]){ { { 9 } } };
+	p.directories.len = 1;
+	committed(KP_PARTITION_RECORD, &p);
+	ck_assert_int_eq(classic_beat(&c[1]), refusal(RK_REBALANCE_IN_PROGRESS));
+	ck_assert_int_eq(classic_join(&c[1]), 0);
+	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), 0);
+	ck_assert_int_eq(count(&c[1]), 5);
+	ck_assert_int_eq(classic_beat(&c[1]), 0);
+	survives();
+	t_conf->group_consumer_migration_policy = "bidirectional";
+}
+
+START_TEST(classic_members_alone_see_a_topic_grow)
+{
+	classic_member_gets_an_added_partition(true);
+}
+END_TEST
+
+START_TEST(a_silent_consumer_delays_no_assignment)
+{
+	classic_member_gets_an_added_partition(false);
+}
+END_TEST
+
 START_TEST(an_empty_group_is_for_whoever_comes)
 {
 	join(&c[0]);
@@ -437,7 +487,8 @@ main(void)
 		a_removed_classic_member_learns_that_it_has_lost_its_partitions,
 		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
 		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes,
-		a_classic_member_rejoins_under_the_upgrade_policy, classic_members_alone_get_a_new_assignment };
+		a_classic_member_rejoins_under_the_upgrade_policy, classic_members_alone_get_a_new_assignment,
+		classic_members_alone_see_a_topic_grow, a_silent_consumer_delays_no_assignment };
 
 	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), begin, group_over);
 }

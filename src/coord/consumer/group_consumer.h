@@ -171,7 +171,6 @@ int64_t coord_turn_hash(struct coord_turn *, const coord_consumer_says *const *s
 void coord_turn_epoch(struct coord_turn *);  /* the group's epoch rises when there is reason to */
 /* What the group's members want most; t NULL: as it is. */
 struct rk_str coord_consumer_assignor(const struct coord_turn *, const struct coord_consumers *);
-bool coord_consumer_target_is_due(struct coord_group *, int32_t epoch); /* at that group epoch */
 void coord_turn_target(struct coord_turn *); /* a new target assignment, when it is due */
 /* The member goes on towards its target. owned: what it says it has; NULL: it has not said. */
 void coord_turn_reconcile(struct coord_turn *, const struct coord_parts *owned);

@@ -419,18 +419,22 @@ waits(const struct coord_consumer *m)
 	return false;
 }
 
-/* A classic heartbeat computes no target assignment. Without other members, one has to join again for that. */
-static bool
-needs_join_for_target(struct coord_group *g)
+/* No other member may be sending heartbeats that would do this. If the write fails, the next heartbeat tries again. */
+static void
+update_target(struct coord_group *g)
 {
-	if (!coord_consumer_target_is_due(g, g->consumers->epoch))
-		return false;
-	rk_list_each(&g->consumers->members, l) {
-		const struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
-		if (m->known && !coord_consumer_classic(m))
-			return false;
-	}
-	return true;
+	struct coord_turn t;
+	struct rk_arena a;
+
+	rk_arena_init(&a, TURN_MAX);
+	coord_turn_begin(&t, g, &a);
+	coord_turn_epoch(&t);
+	coord_turn_target(&t);
+	if (t.records > 0)
+		(void)!coord_turn_write(&t, NULL);
+	else if (!a.over)
+		coord_turn_seen(&t);
+	rk_arena_free(&a);
 }
 
 bool
@@ -443,8 +447,9 @@ coord_consumer_classic_heartbeat(struct coord_group *g, const struct kp_heartbea
 		err = RK_ILLEGAL_GENERATION;
 	if (err == RK_OK) {
 		coord_consumer_alive(m);
+		update_target(g);
 		if (m->at.epoch < g->consumers->target_epoch || m->at.state == COORD_CONSUMER_UNREVOKED
-		    || (m->at.state == COORD_CONSUMER_UNRELEASED && !waits(m)) || needs_join_for_target(g)) {
+		    || (m->at.state == COORD_CONSUMER_UNRELEASED && !waits(m))) {
 			hurry(m, false);
 			err = RK_REBALANCE_IN_PROGRESS;
 		}

@@ -633,23 +633,14 @@ fill_members(struct coord_turn *t, struct coord_assign_member *m, struct coord_c
 	return n;
 }
 
-bool
-coord_consumer_target_is_due(struct coord_group *g, int32_t epoch)
-{
-	const struct coord_consumers *k = g->consumers;
-
-	return epoch > k->target_epoch
-	    && rk_now(g->home->all->env) - k->target_ms >= coord_group_times(g->home->all, g->name).assignment_ms
-	    && !coord_group_is_postponed(g);
-}
-
 void
 coord_turn_target(struct coord_turn *t)
 {
 	struct rk_env *env = t->group->home->all->env;
 	int32_t members, most = t->k->count + 1;
 
-	if (!coord_consumer_target_is_due(t->group, t->epoch))
+	if (t->epoch <= t->k->target_epoch || coord_group_is_postponed(t->group)
+	    || rk_now(env) - t->k->target_ms < coord_group_times(t->group->home->all, t->group->name).assignment_ms)
 		return;
 	struct coord_assign_member *m = rk_arena_get(t->arena, (size_t)most, sizeof *m);
 	struct coord_consumer **who = rk_arena_get(t->arena, (size_t)most, sizeof(struct coord_consumer *));
@@ -779,9 +770,9 @@ rebalance_event(const struct coord_turn *t)
 
 	if (t->removal != NULL)
 		return coord_rebalance_event(t->group, "Consumer", t->epoch, t->k->count - t->removal->others - 1, t->removal);
-	if (t->epoch == t->k->epoch || t->id.len < 0)
+	if (t->epoch == t->k->epoch)
 		return NULL;
-	if (joins || t->changed || changes_assignor(t))
+	if (joins || t->changed || (t->id.len >= 0 && changes_assignor(t)))
 		c = (struct coord_cause){ !joins ? COORD_MEMBER_CHANGED : t->gone != NULL ? COORD_MEMBER_REPLACED
 			: COORD_MEMBER_JOINED, t->id, t->says.instance_id, t->says.client_id, .host = t->says.client_host };
 	return coord_rebalance_event(t->group, "Consumer", t->epoch, t->k->count + (joins && t->gone == NULL), &c);
