@@ -29,6 +29,7 @@ struct conf;
 struct conf_topic;
 struct core;
 struct rk_sheet;
+struct st_producers;
 
 /* --- what is counted, per topic and for all of them together */
 struct core_counts {
@@ -77,6 +78,7 @@ struct core_lineage {
 	int32_t raised_epoch;                 /* of the latest raise (rollback.h) */
 	int32_t source_history; /* a mirror has compared its log with this history of its source (src/mirror/history.c) */
 	struct core_truncation truncation;
+	struct st_producers *inheritance; /* the source's, until this leader has applied the truncation; or NULL */
 };
 extern const struct core_lineage core_no_lineage;
 

@@ -246,6 +246,7 @@ void core_lead_init(struct core *);
 void core_lead(struct core_partition *, const struct kp_partition_record *);
 /* The partition has a new leader epoch, or has become writable or read-only, and this broker leads it. */
 void core_begin_epoch(struct core_partition *);
+void core_set_inheritance(struct core_partition *, struct st_producers *); /* takes them, and frees the former ones */
 /* The partition goes away, with the leading or following of it. The waiters hear err (RK_OK: they are gone already). */
 void core_lead_over(struct core_partition *, enum rk_err);
 void core_lead_found(struct core *); /* every directory was listed: who listens hears what is led */

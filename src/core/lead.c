@@ -8,6 +8,7 @@
 #include "src/core/replication/replica.h"
 #include "src/meta/min_isr.h"
 #include "storage/dir/charge.h"
+#include "storage/log/producers.h"
 
 /* --- who wants to hear of it */
 struct loading { /* a partition whose records of before are not all committed yet */
@@ -95,19 +96,33 @@ core_lead_found(struct core *c)
 				won(t->partition[i]);
 }
 
+static struct core_lineage *
+own_lineage(struct core_partition *p)
+{
+	if (p->lineage == &core_no_lineage)
+		p->lineage = rk_new(struct core_lineage);
+	return (struct core_lineage *)p->lineage;
+}
+
+void
+core_set_inheritance(struct core_partition *p, struct st_producers *producers)
+{
+	if (producers == p->lineage->inheritance)
+		return;
+	st_producers_free(p->lineage->inheritance);
+	own_lineage(p)->inheritance = producers;
+}
+
 static void
 take_lineage(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core_lineage l = { r->restore_epoch, r->unclean_epoch, r->served_unclean_epoch, r->raised_epoch,
-		r->source_history, { rk_max(r->truncation_offset, 0), r->truncation_epoch, r->truncation } };
+		r->source_history, { rk_max(r->truncation_offset, 0), r->truncation_epoch, r->truncation },
+		p->lineage->inheritance };
 
-	if (p->lineage == &core_no_lineage) {
-		if ((l.restore_epoch | l.unclean_epoch | l.served_unclean_epoch | l.raised_epoch | l.source_history
-		        | l.truncation.offset | l.truncation.epoch | l.truncation.pending) == 0)
-			return;
-		p->lineage = rk_new(struct core_lineage);
-	}
-	*(struct core_lineage *)p->lineage = l;
+	if (p->lineage != &core_no_lineage || (l.restore_epoch | l.unclean_epoch | l.served_unclean_epoch | l.raised_epoch
+	        | l.source_history | l.truncation.offset | l.truncation.epoch | l.truncation.pending) != 0)
+		*own_lineage(p) = l;
 }
 
 /* --- changes */
@@ -132,6 +147,8 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 		rk_list_del(&p->jump);
 	(void)core_apply(p, &(struct core_event){ .kind = CORE_ON_RECORD, .fresh = fresh,
 	    .in_isr = core_among(r->isr.at, r->isr.len, c->node_id) });
+	if (fresh && !core_truncating(p))
+		core_set_inheritance(p, NULL);
 }
 
 void

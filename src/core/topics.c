@@ -346,6 +346,7 @@ core_partition_free(struct core_partition *p)
 	c->leaders -= p->leads;
 	p->topic->partition[p->index] = NULL;
 	rk_mem_put(p->noted);
+	core_set_inheritance(p, NULL);
 	if (p->lineage != &core_no_lineage)
 		rk_mem_put((void *)p->lineage);
 	rk_mem_put(p);

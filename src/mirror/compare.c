@@ -178,7 +178,8 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 	return err;
 }
 
-/* Even a request that times out can take effect, so nothing more is copied in this leader epoch. */
+/* The source is first asked for its producers below the offset, because a stop can follow the truncation at once. Even
+ * a request to the controller that times out can take effect, so nothing more is copied in this leader epoch. */
 static void
 drop_records(struct mirror_partition *p, enum kp_truncation kind, int64_t offset)
 {
@@ -187,7 +188,18 @@ drop_records(struct mirror_partition *p, enum kp_truncation kind, int64_t offset
 	p->former_end = core_end(p->at);
 	p->wanted = kind;
 	p->wanted_offset = offset;
-	mirror_raise_epoch(p);
+	mirror_enter(p, p->fetcher, PHASE_COMPARE);
+}
+
+static void
+request_truncation(struct mirror_partition *p, struct rk_str producers)
+{
+	enum rk_err err = core_truncation_inherit(p->at, producers);
+
+	if (err != RK_OK)
+		mirror_fail_source(p, rk_err_wire(err));
+	else
+		mirror_raise_epoch(p);
 }
 
 /* The controller may refuse a truncation for a long time, and each retry decides on it again. */
@@ -406,6 +418,8 @@ has_producers(struct st_log *log)
 int64_t
 mirror_producers_below(const struct mirror_partition *p)
 {
+	if (p->wanted != KP_TRUNCATION_NONE)
+		return p->wanted_offset;
 	int64_t end = core_end(p->at), next = rk_max(end, rk_max(p->source_start, p->first_offset));
 	bool known = core_start(p->at) < end
 	    || (p->at->log != NULL && st_log_producer_bytes(p->at->log) >= ST_PRODUCER_BYTES && has_producers(p->at->log));
@@ -463,6 +477,10 @@ mirror_on_epoch_end(struct mirror_partition *p, struct kp_tip source, struct rk_
 	int64_t shared = core_end(p->at);
 	enum rk_err err = RK_OK;
 
+	if (p->wanted != KP_TRUNCATION_NONE) {
+		request_truncation(p, producers);
+		return;
+	}
 	if (source.epoch == last_epoch(p) && p->at->log != NULL
 	    && kp_ids_differ(source.id, st_log_epoch_id(p->at->log, source.epoch))) {
 		mirror_fail_replaced(p, "it has used a leader epoch again for other records");

@@ -11,6 +11,7 @@
 #include "protocol/mirror.h"
 #include "src/meta/mirror/store.h"
 #include "src/mirror/mirror.h"
+#include "storage/log/retired.h"
 
 enum { STEP_MS = 5, LEADER = 7 };
 
@@ -106,6 +107,18 @@ serve_start(struct connection *c, const struct kp_list_offsets_req *q)
 	respond(c, &(struct kp_list_offsets_res){ .topics = { &t, 1 } });
 }
 
+static struct rk_str
+export_producers(int64_t below, struct rk_arena *a)
+{
+	struct st_producers *all = st_producers_new();
+
+	for (int32_t i = 0; i < source.batches; i++)
+		(void)st_producers_note(all, source.batch[i].at, (size_t)source.batch[i].len, &(struct st_ended){ 0 });
+	struct rk_str bytes = st_producers_export(all, below, a);
+	st_producers_free(all);
+	return bytes;
+}
+
 static void
 serve_epoch_end(struct connection *c, const struct kp_offset_for_leader_epoch_req *q)
 {
@@ -118,6 +131,8 @@ serve_epoch_end(struct connection *c, const struct kp_offset_for_leader_epoch_re
 		p.end_offset = rk_max(kp_batch_base(source.batch[i - 1].at), source.start);
 	if (i > 0 && asked != source.epoch)
 		p.leader_epoch = kp_batch_epoch(source.batch[i - 1].at);
+	if (source.history >= 0)
+		p.producers = export_producers(q->topics.at->partitions.at->producers_below, &c->arena);
 	respond(c, &(struct kp_offset_for_leader_epoch_res){ .topics = { &t, 1 } });
 }
 

@@ -70,6 +70,66 @@ START_TEST(a_retry_after_the_stop_is_stored_once)
 }
 END_TEST
 
+/* Producer 1's batch is copied, and producer 2's is not. The source deletes both. */
+static void
+start_over_and_stop(int64_t after_ms)
+{
+	struct rk_str copied = batch_from(1, 0, 0), skipped = batch_from(2, 0, 0);
+
+	setting_is("sync.log.start.enabled", "false");
+	source.history = 0;
+	source_add(rk_arena_str(&b.arena, copied));
+	mirror_start();
+	source_add(rk_arena_str(&b.arena, skipped));
+	source.start = source.end;
+	mirror_is((struct meta_mirror_topic){ .accept_loss_epoch = part("t", 0)->leader_epoch + 1 }, 0);
+	while (part("t", 0)->lineage->truncation.epoch == 0)
+		run_ms(1);
+	run_ms(after_ms);
+	mirror_stop();
+	for (int i = 0; i < 2; i++) {
+		run_ms(500);
+		ck_assert_int_eq(status().log_start, 2);
+		ck_assert_int_eq(put(part("t", 0), copied).base_offset, 0);
+		ck_assert_int_eq(put(part("t", 0), skipped).base_offset, 1);
+		mirror_restart(false);
+	}
+}
+
+START_TEST(a_log_that_starts_over_knows_the_retries_whenever_it_is_stopped)
+{
+	for (int64_t ms = 0; ms < 200; ms += 5) {
+		start_over_and_stop(ms);
+		source_end();
+		source_begin();
+	}
+}
+END_TEST
+
+START_TEST(a_truncation_that_empties_the_log_keeps_the_deleted_producers)
+{
+	struct rk_str deleted = batch_from(1, 0, 0), lost = batch_from(2, 0, 0);
+
+	setting_is("mirror.unclean.leader.election.enable", "true");
+	source.history = 0;
+	source_add(rk_arena_str(&b.arena, deleted));
+	source_add(rk_arena_str(&b.arena, lost));
+	source.start = 1;
+	mirror_start();
+	source_truncate(1);
+	source.history = ++source.epoch;
+	source.connection++;
+	while (part("t", 0)->lineage->truncation.epoch == 0)
+		run_ms(1);
+	mirror_stop();
+	run_ms(500);
+	ck_assert_int_eq(put(part("t", 0), deleted).base_offset, 0);
+	ck_assert_int_eq(status().log_end, 1);
+	ck_assert_int_eq(put(part("t", 0), lost).base_offset, 1);
+	ck_assert_int_eq(status().log_end, 2);
+}
+END_TEST
+
 START_TEST(a_replica_forgets_the_producers_when_it_copies_the_jump)
 {
 	source_add(batch_from(1, 0, 0));
@@ -190,6 +250,8 @@ main(void)
 	const TTest *all[] = {
 		a_producer_with_a_mirrored_id_loses_no_record,
 		a_retry_after_the_stop_is_stored_once,
+		a_log_that_starts_over_knows_the_retries_whenever_it_is_stopped,
+		a_truncation_that_empties_the_log_keeps_the_deleted_producers,
 		a_replica_forgets_the_producers_when_it_copies_the_jump,
 		open_transactions_are_aborted_once_even_after_a_crash,
 		a_write_right_after_the_stop_follows_the_markers,

@@ -8,6 +8,7 @@
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
+#include "storage/log/retired.h"
 
 enum { RETRY_MS = 200 };
 
@@ -33,6 +34,19 @@ core_truncation_check(struct core_partition *p, int64_t offset)
 	if (!core_cuts_remote(p, offset))
 		return RK_OK;
 	return p->tier == NULL ? RK_NOT_FOUND : core_of(p)->tiering->prepare_rewind(p, &r, false);
+}
+
+enum rk_err
+core_truncation_inherit(struct core_partition *p, struct rk_str producers)
+{
+	struct st_producers *parsed = producers.len > 0 ? st_producers_new() : NULL;
+	enum rk_err err = parsed != NULL ? st_producers_import(parsed, producers) : RK_OK;
+
+	if (err == RK_OK)
+		core_set_inheritance(p, parsed);
+	else
+		st_producers_free(parsed);
+	return err;
 }
 
 /* Sets the leader's records aside, even committed ones, and logs that. The errors are those of core_rewind_tiered. */
@@ -98,6 +112,8 @@ prepare(struct core_partition *p)
 		return false;
 	if (d.action == CORE_REWIND)
 		done.err = drop_records(p, d.rewind);
+	if (done.err == RK_OK && p->log != NULL)
+		done.err = st_log_inherit_producers(p->log, p->lineage->inheritance);
 	if (done.err != RK_OK && done.err != RK_NOT_AT_HAND)
 		rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR, "%s-%d: cannot truncate the log at offset %" PRId64 " for "
 		    "its mirror (%s). Check the disk, its free space, and a tiered topic's store.", p->topic->name.at, p->index,
@@ -110,6 +126,7 @@ prepare(struct core_partition *p)
 	}
 	if (d.action != CORE_PROCEED)
 		return false;
+	core_set_inheritance(p, NULL);
 	core_begin_epoch(p);
 	core_advance(p);
 	return true;

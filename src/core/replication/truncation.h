@@ -12,6 +12,10 @@
 bool core_truncation_hides(struct core_partition *);
 /* Whether the store has what a truncation needs. One that is recorded, but impossible, keeps the partition offline. */
 rk_must_use enum rk_err core_truncation_check(struct core_partition *, int64_t offset);
+/* Before the leader requests a truncation: the source's producers below its offset, as st_producers_export has them. If
+ * this leader's log is left empty, it inherits them before it serves anybody, also after a stop. An error means that
+ * they are malformed. */
+rk_must_use enum rk_err core_truncation_inherit(struct core_partition *, struct rk_str producers);
 
 /* --- for src/core */
 void core_truncation_init(struct core *);
