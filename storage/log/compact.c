@@ -580,6 +580,13 @@ rename_all(struct st_compact *c, const char *from_tail, const char *to_tail)
 	return err;
 }
 
+static void
+unlist_sources(struct st_compact *c)
+{
+	for (uint32_t i = c->group; i < c->group_end; i++)
+		st_account_drop(c->log, c->source[i].base);
+}
+
 /* Holes must lie below the recovery point in the manifest: by the next start the topic may be compacted no more.
  * This precedes the .swap names, because recovery installs those files. */
 static enum rk_err
@@ -589,15 +596,16 @@ allow_holes(struct st_compact *c)
 	enum rk_err err = st_log_note_points(l);
 
 	st_gaps_allow(l, upper(l, st_log_floor(l, c->source[c->group_end - 1].base)));
+	unlist_sources(c);
 	return err == RK_OK ? st_manifest_commit(l->dir) : err;
 }
 
+/* This writes nothing, unless a checkpoint has listed the sources again since allow_holes. */
 static enum rk_err
 retract_sources(struct st_compact *c)
 {
-	for (uint32_t i = c->group; i < c->group_end; i++)
-		st_account_drop(c->log, c->source[i].base);
-	return st_manifest_commit(c->log->dir);
+	unlist_sources(c);
+	return st_manifest_settle(c->log->dir);
 }
 
 /* Old segments out, the new one in. From here on a failure leaves names that only the next start can put right. */
