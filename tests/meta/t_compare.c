@@ -3,7 +3,7 @@
 #include "src/meta/image.h"
 #include "tests/claim.h"
 
-enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
+enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6, DROP_EPOCH = 6 };
 
 /* Each epoch is { epoch, start, 0 }, the newest first. */
 #define LOG(how, high_, end_, ...)                                                                      \
@@ -185,13 +185,36 @@ static const struct meta_contender guesses[][REPLICAS] = {
 	{ { ELR, FORK(1, 9, 9) }, { DOWN }, { FORK(UNCLEAN_EPOCH, 5, 6) } },
 };
 
+/* A mirror's truncation or a restore in DROP_EPOCH has cut the log back to TRUNK. LONG has missed that. */
+#define LONG FORK(1, 9, 9)
+
+static const struct {
+	const char *name;
+	int32_t proven, forced;
+	struct meta_contender replica[REPLICAS];
+} truncated[] = {
+	{ "the only member has crashed", WAITS, 0, { { ELR, TRUNK }, { LONG }, { TRUNK } } },
+	{ "the same if it is empty", WAITS, 0, { { ELR, EMPTY(CRASHED, 0) }, { LONG }, { LONG } } },
+	{ "the same if it has restarted at that end", WAITS, 0, { { ELR, EMPTY(CRASHED, 9) }, { LONG }, { LONG } } },
+	{ "the last leader has lost its page cache", WAITS, 1,
+	    { { LED, LOG(LOST, 5, 5, { 0, 0, 0 }) }, { LONG }, { TRUNK } } },
+	{ "or its disk", WAITS, 1, { { LED, EMPTY(LOST, 0) }, { LONG }, { TRUNK } } },
+	{ "or a segment", WAITS, WAITS, { { LED, INCOMPLETE(0, 0, 5) }, { LONG }, { TRUNK } } },
+	{ "the same if nobody has missed it", 1, 1, { { LED, INCOMPLETE(0, 0, 5) }, { TRUNK }, { TRUNK } } },
+	{ "either member may be a snapshot", WAITS, 1, { { ELR, TRUNK }, { ELR, LONG }, { DOWN } } },
+	{ "but not two of three", 1, 1, { { ELR, TRUNK }, { ELR, LONG }, { ELR, LONG } } },
+	{ "two members agree", 0, 0, { { ELR, TRUNK }, { ELR, TRUNK }, { LONG } } },
+	{ "the member has copied more since", 0, 0, { { ELR, LONG }, { TRUNK }, { LED, EMPTY(LOST, 0) } } },
+	{ "another replica has a later record", 1, 1, { { ELR, TRUNK }, { FORK(DROP_EPOCH, 6, 6) }, { TRUNK } } },
+};
+
 static struct meta_verdict
-verdict(const struct meta_contender *replica, enum meta_await await, int32_t unclean_epoch)
+verdict_for(struct kp_partition_record partition, const struct meta_contender *replica, enum meta_await await)
 {
-	const struct kp_partition_record partition = { .leader_epoch = LAST_EPOCH + 1, .unclean_epoch = unclean_epoch };
 	struct meta_contender all[REPLICAS];
 	struct meta_log_report log[REPLICAS];
 
+	partition.leader_epoch = LAST_EPOCH + 1;
 	for (int32_t i = 0; i < REPLICAS; i++) {
 		all[i] = replica[i];
 		all[i].id = i;
@@ -204,6 +227,12 @@ verdict(const struct meta_contender *replica, enum meta_await await, int32_t unc
 	if (!all[0].live)
 		return meta_replace_incomplete(all, REPLICAS, &all[0]);
 	return meta_compare_logs(all, REPLICAS, &all[0], await);
+}
+
+static struct meta_verdict
+verdict(const struct meta_contender *replica, enum meta_await await, int32_t unclean_epoch)
+{
+	return verdict_for((struct kp_partition_record){ .unclean_epoch = unclean_epoch }, replica, await);
 }
 
 START_TEST(the_best_log_is_elected)
@@ -240,6 +269,19 @@ START_TEST(a_guess_prefers_the_newer_branch)
 }
 END_TEST
 
+START_TEST(no_election_undoes_a_truncation_or_a_restore)
+{
+	const struct kp_partition_record drops[] = { { .truncation_epoch = DROP_EPOCH }, { .restore_epoch = DROP_EPOCH } };
+
+	for (size_t k = 0; k < rk_countof(drops); k++) {
+		int32_t proven = verdict_for(drops[k], truncated[_i].replica, META_AWAIT_ALL).leader;
+		int32_t forced = verdict_for(drops[k], truncated[_i].replica, META_AWAIT_NONE).leader;
+		ck_assert_msg(proven == truncated[_i].proven, "%s: %d", truncated[_i].name, proven);
+		ck_assert_msg(forced == truncated[_i].forced, "%s, forced: %d", truncated[_i].name, forced);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -250,6 +292,7 @@ main(void)
 	tcase_add_loop_test(t, only_an_operator_allows_a_guess, 0, (int)rk_countof(forks));
 	tcase_add_loop_test(t, a_dropped_branch_replaces_no_other, 0, (int)rk_countof(dropped));
 	tcase_add_loop_test(t, a_guess_prefers_the_newer_branch, 0, (int)rk_countof(guesses));
+	tcase_add_loop_test(t, no_election_undoes_a_truncation_or_a_restore, 0, (int)rk_countof(truncated));
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

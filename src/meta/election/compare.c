@@ -28,6 +28,7 @@ meta_date_log(struct meta_log_report *log, const struct kp_partition_record *r, 
 	log->current = log->epochs > 0
 	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == kp_history_closing_epoch(led_epoch));
 	log->age = age_of(r, log, electable);
+	log->maybe_dropped = log->epochs > 0 && log->epoch[0].epoch < rk_max(r->restore_epoch, r->truncation_epoch);
 }
 
 bool
@@ -95,6 +96,13 @@ outdates(const struct meta_log_report *log, const struct meta_log_report *other)
 	return log->epochs > 0 && log->age == META_AFTER_DROP && other->age == META_BEFORE_DROP;
 }
 
+/* The other replica was in sync, so it has followed every drop, and may lack this log's last record for that reason. */
+static bool
+may_undo_drop(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return log->maybe_dropped && (other->epochs == 0 || !meta_log_covers(other, log));
+}
+
 /* A later epoch alone proves nothing: unlike in Raft, a leader commits the records of earlier epochs without one of its
  * own, while a deposed leader may keep uncommitted records of an epoch in between. */
 static bool
@@ -116,7 +124,7 @@ is_better(const struct meta_log_report *log, const struct meta_log_report *other
 static bool
 supersedes(const struct meta_log_report *log, const struct meta_log_report *candidate)
 {
-	if (!is_better(log, candidate))
+	if (!is_better(log, candidate) || (candidate->trust != META_LOG_LOST && may_undo_drop(log, candidate)))
 		return false;
 	if (candidate->epochs == 0)
 		return candidate->end == 0 || log->high > candidate->end
@@ -258,6 +266,8 @@ has_all_commits(const struct election *e, const struct meta_contender *best)
 		for (const struct meta_contender *w = e->begin; w < e->end && !proven; w++)
 			proven = w->log != NULL && (w->log->epochs > 0 || w->electable) && has_commits_of(best->log, w->log)
 			    && has_commits_of(w->log, c->log);
+		if (c->log != NULL && (is_witness(c) || c == e->first) && may_undo_drop(best->log, c->log))
+			proven = false;
 		if (!proven && c->electable && commits_more(c->log, best->log))
 			return false;
 		witnesses += proven && is_witness(c);
@@ -387,6 +397,8 @@ meta_replace_incomplete(const struct meta_contender *all, int32_t count, const s
 	if (best == NULL)
 		return meta_verdict_wait(META_WAIT_SEGMENTS, incomplete->id);
 	best = best_successor(&e, best);
+	if (may_undo_drop(best->log, had))
+		return meta_verdict_wait(META_WAIT_FORK, best->id);
 	for (const struct meta_contender *c = e.begin; c < e.end; c++)
 		if (c->live && c->log != NULL && (best->log->age != META_AFTER_DROP || commits_beyond(c->log, best->log))
 		    && !has_commits_of(best->log, c->log))

@@ -11,6 +11,9 @@
  *  2. Its log has the committed records of two members, because at least one of them is intact.
  *  3. Its log has the committed records of all replicas.
  *
+ * A mirror's truncation and a restore drop records on purpose, and no election brings them back. So a log that may be
+ * from before one is proven only by members that have its last record.
+ *
  * These functions are pure. */
 #ifndef META_COMPARE_H
 #define META_COMPARE_H
@@ -45,11 +48,12 @@ struct meta_log_report {
 	/* The last leader epochs that have records, the newest first. None begins below the log start. */
 	struct kp_epoch epoch[META_REPORT_EPOCHS];
 	/* meta_date_log derives these. */
-	bool current; /* the log has records of the partition's last leader */
+	bool current;       /* the log has records of the partition's last leader */
+	bool maybe_dropped; /* its last record may be one that a mirror's truncation or a restore has dropped */
 	enum meta_log_age age;
 };
 
-/* Sets current and age from the record of the partition, which has no leader. */
+/* Sets the derived fields from the record of the partition, which has no leader. */
 struct kp_partition_record;
 void meta_date_log(struct meta_log_report *, const struct kp_partition_record *, bool electable);
 
