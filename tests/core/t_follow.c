@@ -4,6 +4,7 @@
 #include "src/core/partition/early.h"
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
+#include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"
@@ -319,7 +320,51 @@ START_TEST(an_empty_log_at_the_leaders_end_hides_no_records)
 }
 END_TEST
 
-/* The same after a crash that has kept the new segment of a tiered log, but not its new start. */
+/* Broker 2 restarts as a member of the ELR with an empty log at offset 10. Broker 1 has the offsets from 0. */
+static void
+return_empty_and_eligible(bool after_drop)
+{
+	struct kp_partition_change_record r;
+	struct st_log *log;
+	int32_t eligible = 2;
+
+	ck_assert_int_eq(core_log_for_write(other("t", 0), &log), RK_OK);
+	ck_assert_int_eq(st_log_restart(log, 10), RK_OK);
+	other_stop();
+	if (after_drop)
+		unclean_leader_is(1, 0, 1);
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = part("t", 0)->topic->id;
+	r.partition_id = r.leader_recovery_state = 0;
+	r.eligible_leader_replicas.at = &eligible;
+	r.eligible_leader_replicas.len = 1;
+	partition_is(1, 0, 1, only_1, 1, true);
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+	for (int i = 0; i < 3; i++)
+		ck_assert_int_eq(put(part("t", 0), batch_of(5, b.w.wall_ms)).err, RK_OK);
+	other_start();
+	ck_assert(core_start(other("t", 0)) == 10 && !st_pledge_broken(o.dir));
+	both_pass(2000);
+	ck_assert_int_eq(core_end(other("t", 0)), 15);
+}
+
+START_TEST(an_eligible_snapshot_of_a_dropped_branch_hides_no_records)
+{
+	return_empty_and_eligible(true);
+	ck_assert_int_eq(core_start(other("t", 0)), 0);
+	same(0);
+	ck_assert(st_pledge_broken(o.dir)); /* it was no witness while it copied them */
+}
+END_TEST
+
+START_TEST(without_a_drop_an_eligible_replica_keeps_its_start)
+{
+	return_empty_and_eligible(false);
+	ck_assert(core_start(other("t", 0)) == 10 && !st_pledge_broken(o.dir));
+}
+END_TEST
+
+/* As follow_with_an_empty_log, after a crash that has kept the new segment of a tiered log, but not its new start. */
 static void
 follow_with_an_epochless_log(int32_t records)
 {
@@ -1250,6 +1295,7 @@ main(void)
 	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,
 		a_remote_range_without_epochs_hides_no_records, nor_does_one_beyond_the_leaders_end,
 	    an_in_sync_follower_keeps_its_committed_offsets,
+	    an_eligible_snapshot_of_a_dropped_branch_hides_no_records, without_a_drop_an_eligible_replica_keeps_its_start,
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,

@@ -77,6 +77,7 @@ core_apply(struct core_partition *p, const struct core_event *e)
 		.leader_epoch = p->leader_epoch, .restore_epoch = l->restore_epoch, .truncation = l->truncation,
 		.fork_epoch = rk_max(rk_max(l->unclean_epoch, l->restore_epoch), rk_max(l->raised_epoch, l->truncation.epoch)),
 		.replicas = p->replicas, .isr = p->isr, .electable = !p->leads && p->follow != NULL && p->follow->electable,
+		.in_elr = p->follow != NULL && p->follow->in_elr,
 		.role = p->leads ? CORE_LEADER : p->leader < 0 ? CORE_LEADERLESS : CORE_FOLLOWER,
 		.registered = c->loaded && !c->cut_off, .restoring = p->restoring,
 		.compact = p->topic->rules.compact, .tiered = p->topic->rules.tiered, .has_store = p->tier != NULL,

@@ -95,6 +95,7 @@ struct core_facts {
 	int16_t replicas, isr;
 	enum { CORE_LEADERLESS, CORE_FOLLOWER, CORE_LEADER } role;
 	bool electable;     /* it does not lead, and is in the ISR or the ELR */
+	bool in_elr;
 	bool registered;    /* the broker has loaded its logs and registered, so the metadata is about this process */
 	bool restoring;     /* as in struct core_partition */
 	bool compact, tiered;
@@ -222,6 +223,7 @@ struct core_decision {
 		CORE_REPLACE,        /* set the folder aside, and follow with an empty log */
 	} action;
 	struct core_rewind rewind;
+	bool reports_loss; /* before the rewind, which leaves an electable replica without committed offsets */
 	int64_t offset, wait_ms;
 	enum rk_err err;
 };

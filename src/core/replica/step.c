@@ -357,11 +357,14 @@ is_empty(facts *x)
 }
 
 /* An empty log has no epoch to compare, and its start may belong to a branch that an unclean election dropped. It would
- * then hide records of the leader. A fetch is too late to find out, because it can put this replica into the ISR. */
+ * then hide records of the leader. A fetch is too late to find out, because it can put this replica into the ISR.
+ * An electable replica has followed every fork, but a restart may have replaced its log with a disk snapshot. */
 static bool
-start_is_doubtful(const struct core_following *f, facts *x)
+start_is_doubtful(const struct core_status *s, const struct core_following *f, facts *x)
 {
-	return f->start_epoch != x->leader_epoch && x->log.end > 0 && is_empty(x) && !x->electable;
+	bool maybe_restored = x->in_elr && s->health == CORE_UNCONFIRMED && x->fork_epoch > 0 && x->log.start == x->log.end;
+
+	return f->start_epoch != x->leader_epoch && x->log.end > 0 && is_empty(x) && (!x->electable || maybe_restored);
 }
 
 /* A leader cannot compare a log that ends exactly at its log start. Uncommitted records there may belong to another
@@ -400,7 +403,7 @@ on_fetch_due(const struct core_status *s, struct core_following *f, facts *x)
 		return back_off(RK_KAFKA_STORAGE_ERROR);
 	note_fetch(&f->copy, x);
 	f->lacks_producers &= x->log.end > 0 && !has_records;
-	if (lacks_end(s, f, x) || f->lacks_producers || start_is_doubtful(f, x) || tail_is_doubtful(f, x))
+	if (lacks_end(s, f, x) || f->lacks_producers || start_is_doubtful(s, f, x) || tail_is_doubtful(f, x))
 		return act(CORE_ASK_END);
 	verify(f, x, CORE_VERIFIES_TAIL | (is_empty(x) ? CORE_VERIFIES_START : 0));
 	return act(CORE_PROCEED);
@@ -482,16 +485,16 @@ on_listed_end(const struct core_status *s, struct core_following *f, facts *x, e
 		return back_off(e->err);
 	}
 	if (e->offset >= x->log.end || lacks_end(s, f, x) || tail_is_doubtful(f, x)
-	    || (is_epochless(x) && start_is_doubtful(f, x)))
+	    || (is_epochless(x) && start_is_doubtful(s, f, x)))
 		return (decision){ .action = CORE_ASK_START, .offset = e->offset };
 	return probe(x, CORE_BUSY, 0) ? wait_for(BUSY_MS) : rewind_to(x, CORE_TRUNCATE, e->offset, 0);
 }
 
 static decision
-on_listed_start(struct core_following *f, facts *x, event *e)
+on_listed_start(const struct core_status *s, struct core_following *f, facts *x, event *e)
 {
 	bool skips = e->offset > x->log.end || (e->offset == x->log.end && tail_is_doubtful(f, x));
-	bool goes_back = e->offset < x->log.end && start_is_doubtful(f, x);
+	bool goes_back = e->offset < x->log.end && start_is_doubtful(s, f, x);
 
 	if ((skips || goes_back || e->producers) && probe(x, CORE_BUSY, 0))
 		return wait_for(BUSY_MS);
@@ -501,7 +504,9 @@ on_listed_start(struct core_following *f, facts *x, event *e)
 	}
 	if (goes_back) {
 		RK_RARE("follower: an empty log went back to the leader's start");
-		return rewind_to(x, CORE_TRUNCATE, rk_min(e->offset, x->log.start), CORE_VERIFIES_START | CORE_VERIFIES_TAIL);
+		decision d = rewind_to(x, CORE_TRUNCATE, rk_min(e->offset, x->log.start), CORE_VERIFIES_START | CORE_VERIFIES_TAIL);
+		d.reports_loss = x->electable;
+		return d;
 	}
 	verify(f, x, CORE_VERIFIES_TAIL | (is_empty(x) ? CORE_VERIFIES_START : 0));
 	return act(CORE_PROCEED);
@@ -599,7 +604,7 @@ core_replica_step(struct core_status *s, struct core_following *f, facts *x, eve
 	case CORE_ON_LISTED_END:
 		return on_listed_end(s, f, x, e);
 	case CORE_ON_LISTED_START:
-		return on_listed_start(f, x, e);
+		return on_listed_start(s, f, x, e);
 	case CORE_ON_PRODUCERS:
 		f->lacks_producers = e->err != RK_OK;
 		return e->err != RK_OK ? back_off(e->err) : act(CORE_PROCEED);

@@ -7,6 +7,7 @@
 #include "src/core/replication/follow_in.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/throttle.h"
+#include "storage/dir/pledge.h"
 #include "storage/integrity/stale.h"
 #include "storage/log/retired.h"
 #include "storage/log/order.h"
@@ -161,8 +162,8 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		rk_list_init(&f->due);
 	}
 	bool was_electable = f->electable;
-	f->electable = core_among(r->isr.at, r->isr.len, self)
-	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
+	f->in_elr = core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
+	f->electable = f->in_elr || core_among(r->isr.at, r->isr.len, self);
 	(void)handle(f, (struct core_event){ .kind = CORE_ON_FOLLOW, .fresh = f->told_epoch != p->leader_epoch,
 	    .rejoins = f->electable && !was_electable });
 	if (p->tier != NULL)
@@ -247,6 +248,8 @@ handle(struct core_follow *f, struct core_event e)
 
 	switch (d.action) {
 	case CORE_REWIND:
+		if (d.reports_loss)
+			st_pledge_break(core_of(p)->dir[p->dir], "an eligible replica lacks records of its leader");
 		f->leader_stable = 0;
 		if ((d.err = core_rewind_tiered(p, d.rewind)) == RK_OK && d.rewind.kind != CORE_TRUNCATE)
 			want_kept(f);

@@ -40,6 +40,7 @@ struct core_follow {
 	uint8_t tries;
 	bool in_session;
 	bool electable;             /* in the ISR or the ELR of the latest partition record */
+	bool in_elr;
 };
 
 struct core_source {

@@ -106,6 +106,7 @@ step(struct ex_state *s, uint8_t b, const struct core_event *e)
 	struct core_facts x = { .log = log.view, .probe = probe, .arg = &(struct subject){ s, k }, .local_start = k->log.start,
 		.high = k->log.high, .opened_end = k->log.opened_end, .leader_epoch = epoch, .fork_epoch = d->fork_epoch,
 		.replicas = EX_BROKERS, .isr = d->isr, .electable = k->electable, .registered = true, .compact = ex_scope->compacts,
+		.in_elr = k->electable && !d->in_isr,
 		.role = k->leader == b ? CORE_LEADER : k->leader == EX_NOBODY ? CORE_LEADERLESS : CORE_FOLLOWER };
 	struct core_status status = { .health = d->health != 0 ? d->health : k->trust == EX_IN_SYNC ? CORE_CONFIRMED : 0 };
 	struct core_following f = { .start_epoch = k->start_verified ? epoch : -1, .tail_epoch = k->tail_verified ? epoch : -1,
@@ -162,6 +163,10 @@ ex_replica_step(struct ex_state *s, uint8_t b, struct core_event e)
 	struct core_decision d = step(s, b, &e);
 
 	rk_assert(d.action != CORE_RAISE_EPOCH);
+	if (d.reports_loss) {
+		s->broker[b].trust = EX_LOST;
+		s->broker[b].damaged = true;
+	}
 	if (d.action == CORE_REWIND)
 		rewind_log(s, b, &d.rewind);
 	return d;
