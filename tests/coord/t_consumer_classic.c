@@ -1,6 +1,7 @@
 /* t_consumer_classic.c - claims about classic members among consumers, and groups that change their kind. */
 #include "protocol/gen/heartbeat.h"
 #include "src/config/config.h"
+#include "src/coord/group/group.h"
 #include "tests/coord/consumer_help.h"
 
 static const char *strategy = "range"; /* of the classic members */
@@ -383,6 +384,26 @@ START_TEST(a_classic_member_rejoins_under_the_upgrade_policy)
 }
 END_TEST
 
+START_TEST(a_rejection_blames_only_a_policy_that_refuses)
+{
+	static const char *const policies[] = { "upgrade", "downgrade", "bidirectional", "disabled" };
+	struct kp_join_group_req q;
+
+	join(&c[0]);
+	group_ask(&c[1]);
+	kp_defaults(&kp_join_group_req_d, &q);
+	q.group_id = rk_lit("g");
+	for (size_t i = 0; i < rk_countof(policies); i++) {
+		t_conf->group_consumer_migration_policy = policies[i];
+		coord_problems_on_join(group_shard(), &c[1].ask, &q, RK_INCONSISTENT_GROUP_PROTOCOL);
+		const char *text = b.core->problems.first[CORE_JOIN_REJECTED]->text;
+		ck_assert_msg((strstr(text, "migration.policy") != NULL) == (i == 3), "%s: %s", policies[i], text);
+		coord_problems_on_join(group_shard(), &c[1].ask, &q, RK_OK);
+	}
+	t_conf->group_consumer_migration_policy = "bidirectional";
+}
+END_TEST
+
 /* The group is too large to become a classic one. */
 START_TEST(classic_members_alone_get_a_new_assignment)
 {
@@ -487,7 +508,8 @@ main(void)
 		a_removed_classic_member_learns_that_it_has_lost_its_partitions,
 		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
 		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes,
-		a_classic_member_rejoins_under_the_upgrade_policy, classic_members_alone_get_a_new_assignment,
+		a_classic_member_rejoins_under_the_upgrade_policy,
+		a_rejection_blames_only_a_policy_that_refuses, classic_members_alone_get_a_new_assignment,
 		classic_members_alone_see_a_topic_grow, a_silent_consumer_delays_no_assignment };
 
 	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), begin, group_over);
