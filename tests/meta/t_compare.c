@@ -170,6 +170,8 @@ static const struct {
 	{ "the same if there is no member", 2,
 	    { { LED, EMPTY(LOST, 0) }, { DELETED(TRUSTED, 9) }, { FORK(UNCLEAN_EPOCH, 9, 9) } } },
 	{ "a member that omits its epochs", 1, { { ELR, FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, EMPTY(TRUSTED, 9) }, { DOWN } } },
+	{ "the same beside a snapshot of the dropped branch", 1,
+	    { { ELR, FORK(1, 9, 9) }, { ELR, EMPTY(TRUSTED, 6) }, { DOWN } } },
 	{ "the winner may be a snapshot too", WAITS, { { ELR, FORK(2, 9, 9) }, { FORK(1, 5, 7) }, { TRUNK } } },
 	{ "an incomplete member that knows neither branch", 2,
 	    { { ELR, REPORT(LOST, 0, 0, 5, 5, .incomplete = true) }, { FORK(1, 9, 9) }, { FORK(UNCLEAN_EPOCH, 5, 6) } } },
@@ -256,8 +258,9 @@ END_TEST
 
 START_TEST(a_dropped_branch_replaces_no_other)
 {
-	ck_assert_msg(verdict(dropped[_i].replica, META_AWAIT_ALL, UNCLEAN_EPOCH).leader == dropped[_i].leader, "%s",
-	    dropped[_i].name);
+	int32_t leader = verdict(dropped[_i].replica, META_AWAIT_ALL, UNCLEAN_EPOCH).leader;
+
+	ck_assert_msg(leader == dropped[_i].leader, "%s: %d", dropped[_i].name, leader);
 }
 END_TEST
 

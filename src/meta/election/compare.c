@@ -152,14 +152,20 @@ is_trusted(const struct meta_contender *c)
 	return c->electable && c->log->trust == META_LOG_TRUSTED;
 }
 
+static bool
+commits_past_end(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return log->age == META_AFTER_DROP && log->high > other->end;
+}
+
 /* A trusted replica reports no epochs. Only a high watermark beyond its end can count against it. */
 static bool
 precedes(const struct meta_contender *c, const struct meta_contender *other)
 {
 	if (!is_trusted(c) && !is_trusted(other))
 		return is_better(c->log, other->log);
-	if (c->log->high > other->log->end || other->log->high > c->log->end)
-		return c->log->high > other->log->end;
+	if (commits_past_end(c->log, other->log) || commits_past_end(other->log, c->log))
+		return commits_past_end(c->log, other->log);
 	if (is_trusted(c) != is_trusted(other))
 		return is_trusted(c);
 	/* Without the ELR, the last leader is not recorded. The longest log has its acks=1 records. */
