@@ -84,6 +84,24 @@ read_all(struct st_log *l, bool sound)
 	return err;
 }
 
+/* True if the reader has reported the last batch. Recovery accepts an epoch that the next header shares, and may then
+ * truncate the log at that header. */
+static bool
+reports_last_batch(struct st_log *l)
+{
+	struct st_segment *s = st_log_active(l);
+	struct st_suspicion suspicion;
+	struct st_scan scan;
+	int64_t last = -1;
+
+	rk_assert(st_segment_open(l, s, false) == RK_OK);
+	st_scan_begin(&scan, s, 0, s->base, true);
+	while (st_scan_next(&scan) == RK_OK)
+		last = kp_batch_last(scan.batch) + 1 == st_log_end(l) ? kp_batch_base(scan.batch) : -1;
+	st_scan_end(&scan);
+	return st_dir_take_suspicion(dir, &suspicion) && suspicion.offset == last;
+}
+
 static void
 use(struct st_log *l)
 {
@@ -134,7 +152,7 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		bool reported = st_dir_take_suspicion(dir, &suspicion);
 		err = read_all(l, sound);
 		bool refused = err == RK_CORRUPT_MESSAGE || err == RK_KAFKA_STORAGE_ERROR;
-		rk_assert(!sound || err == RK_OK || (reported && refused));
+		rk_assert(!sound || err == RK_OK || (refused && (reported || reports_last_batch(l))));
 		use(l);
 	}
 	crash(l);
