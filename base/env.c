@@ -31,10 +31,11 @@ rk_file_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
 enum rk_err
 rk_file_size(struct rk_file *f, uint64_t *size)
 {
-	if (f->tail == NULL)
-		return f->env->world->file_size(f, size);
-	*size = rk_tail_size(f->tail);
-	return RK_OK;
+	enum rk_err err = f->env->world->file_size(f, size);
+
+	if (err == RK_OK && f->tail != NULL)
+		*size = (uint64_t)rk_max(*size, rk_tail_size(f->tail));
+	return err;
 }
 
 enum rk_err
@@ -62,21 +63,33 @@ rk_file_reserve(struct rk_file *f, uint64_t len)
 }
 
 void
-rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
+rk_file_sync_written(struct rk_file *f, enum rk_sync_group group, rk_done *done, void *arg)
+{
+	if (group == RK_SYNC_ALONE || f->env->world->file_sync_jointly == NULL)
+		f->env->world->file_sync(f, done, arg);
+	else
+		f->env->world->file_sync_jointly(f, group == RK_SYNC_BACKGROUND, done, arg);
+}
+
+static void
+sync_in(struct rk_file *f, enum rk_sync_group group, rk_done *done, void *arg)
 {
 	if (f->tail != NULL)
-		rk_tail_sync(f->tail, done, arg);
+		rk_tail_sync(f->tail, group, done, arg);
 	else
-		f->env->world->file_sync(f, done, arg);
+		rk_file_sync_written(f, group, done, arg);
+}
+
+void
+rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
+{
+	sync_in(f, RK_SYNC_ALONE, done, arg);
 }
 
 void
 rk_file_sync_jointly(struct rk_file *f, bool background, rk_done *done, void *arg)
 {
-	if (f->tail != NULL || f->env->world->file_sync_jointly == NULL)
-		rk_file_sync(f, done, arg);
-	else
-		f->env->world->file_sync_jointly(f, background, done, arg);
+	sync_in(f, background ? RK_SYNC_BACKGROUND : RK_SYNC_JOINT, done, arg);
 }
 
 enum rk_err

@@ -15,6 +15,7 @@ struct conf;
 struct rk_compute;
 struct rk_direct;
 struct rk_env;
+struct rk_frame;
 struct rk_ledger;
 struct rk_objects;
 struct rk_remote;
@@ -86,7 +87,8 @@ struct rk_world {
 	void (*file_hold)(struct rk_file *);
 	void (*file_drop)(struct rk_file *);
 	enum rk_err (*file_size)(struct rk_file *, uint64_t *);
-	bool (*file_has_name)(struct rk_file *); /* false also if that is not known without its path. May be NULL */
+	/* False also if that is not known without its path. Also for a job, if the file is pinned. May be NULL. */
+	bool (*file_has_name)(struct rk_file *);
 	/* Reads exactly len bytes; RK_NOT_FOUND when the file ends before. May wait for the disk. */
 	enum rk_err (*file_read)(struct rk_file *, uint64_t pos, void *to, uint32_t len);
 	/* Writes all or, on an error, reports it: the file's tail past pos is then undefined. */
@@ -102,8 +104,9 @@ struct rk_world {
 	void (*file_sync_jointly)(struct rk_file *, bool background, rk_done *, void *arg);
 	enum rk_err (*file_sync_wait)(struct rk_file *); /* waits */
 	/* Writes past the page cache, without waiting; done with RK_OK means: they are on stable storage. pos, len and the
-	 * address are multiples of RK_BLOCK, and the bytes stay as they are until then. */
-	void (*file_keep)(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_done *, void *arg);
+	 * address are multiples of RK_BLOCK. The job fill, unless it is NULL, completes the bytes on the writing thread.
+	 * Nothing else changes them until done. */
+	void (*file_keep)(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_job *fill, rk_done *, void *arg);
 	/* The path of the file follows a rename of it or of its folder. */
 	enum rk_err (*file_rename)(struct rk_file *, const char *to);
 
@@ -119,7 +122,7 @@ struct rk_world {
 	/* pos is a multiple of RK_BLOCK, and so is len unless the file ends there. Durable after a sync. Waits. */
 	enum rk_err (*file_write_device)(struct rk_file *, uint64_t pos, const void *, uint32_t len);
 	bool (*file_take_error)(struct rk_file *); /* rk_file_take_error; the file need not be pinned */
-	const struct rk_direct *direct; /* appends that bypass the page cache (direct/tail.h); NULL: this world has none */
+	const struct rk_direct *direct; /* the writes of write buffers (direct/tail.h); NULL: this world has none */
 
 	/* --- the file system around them. All may wait; none syncs unless it says so. */
 	enum rk_err (*dir_make)(struct rk_env *, const char *path); /* one level; exists is OK */
@@ -158,6 +161,7 @@ struct rk_world {
 
 	/* --- connections. The host reads whole frames and gives each to node_frame; it then reads no
 	 * further frame of that connection until conn_resume. */
+	void (*frame_free)(struct rk_env *, void *frame, uint32_t len); /* rk_frame_free; NULL: rk_mem_put */
 	/* Sends the pieces after all that was given before, taking over the counts of files; memory
 	 * pieces must stay until node_sent, which comes once for each call when all of it has left (never
 	 * from inside this call; not after node_gone). */
@@ -228,6 +232,10 @@ struct rk_env {
 	int64_t memory_bytes;      /* that the process may use, set by the world; 0: unknown */
 	struct rk_ledger *ledger;  /* of client state (state/ledger.h), set by the node; NULL: none */
 	struct rk_tail_pool *tails; /* the broker's write buffers (direct/tail.h); NULL: none */
+	int64_t buffered_bytes;     /* the memory that counts for them */
+	/* Set: appends may refer to its bytes instead of copying them. Whoever sets it takes it back after the append. */
+	struct rk_frame *frame;
+	uint32_t job_files; /* set by the world: how many files one job may pin; 0: any number */
 	struct rk_objects *objects; /* for tiered storage (objects.h), set before the node starts; NULL: none */
 	struct rk_peer_clocks peer_clocks; /* set by the node */
 };
@@ -246,7 +254,8 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_file_open(e, path, how, out) ((e)->world->file_open(e, path, how, out))
 #define rk_file_hold(f) ((f)->env->world->file_hold(f))
 #define rk_file_drop(f) ((f)->env->world->file_drop(f))
-#define rk_file_keep(f, pos, from, len, done, arg) ((f)->env->world->file_keep(f, pos, from, len, done, arg))
+#define rk_file_keep(f, pos, from, len, fill, done, arg) \
+	((f)->env->world->file_keep(f, pos, from, len, fill, done, arg))
 #define rk_file_rename(f, to) ((f)->env->world->file_rename(f, to))
 #define rk_file_unpin(f) ((f)->env->world->file_unpin(f))
 #define rk_job_read(f, pos, to, len) ((f)->env->world->job_read(f, pos, to, len))
@@ -276,7 +285,7 @@ enum rk_err rk_file_reserve(struct rk_file *, uint64_t len);
 void rk_file_sync(struct rk_file *, rk_done *, void *arg);
 void rk_file_sync_jointly(struct rk_file *, bool background, rk_done *, void *arg);
 enum rk_err rk_file_sync_wait(struct rk_file *);
-enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a direct write is slow */
+enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a write of its tail is slow */
 /* Calls fn, as a job, for each of the count arguments of that size, in any order or at the same time. Waits. */
 void rk_work_wait(struct rk_env *, rk_job *fn, void *args, size_t size, uint32_t count);
 /* As rk_file_sync_wait for each file, in any order or at the same time. The files have no tails. */

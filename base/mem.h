@@ -17,4 +17,15 @@ char *rk_mem_str(const char *, size_t len);      /* zero-terminated copy */
 /* A vector that grows by halves: rk_vec_push(v, at, count, cap) style is not used; this makes room
  * for one more element of each bytes and returns its place. */
 void *rk_mem_room(void **at, uint32_t count, uint32_t *cap, size_t each);
+
+enum { RK_CACHE_LINE = 64 };
+
+/* Has the CPU load these bytes into its cache, without waiting for them. NULL is allowed. */
+static inline void
+rk_preload(const void *at, size_t len)
+{
+	for (uintptr_t line = (uintptr_t)at / RK_CACHE_LINE * RK_CACHE_LINE; at != NULL && line < (uintptr_t)at + len;
+	    line += RK_CACHE_LINE)
+		__builtin_prefetch((const void *)line);
+}
 #endif

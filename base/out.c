@@ -147,10 +147,8 @@ rk_out_file(struct rk_out *o, struct rk_file *file, uint64_t pos, uint32_t len)
 {
 	uint64_t end = pos + len, buffered = end;
 
-	if (file->tail != NULL) {
-		rk_tail_wanted(file->tail);
+	if (file->tail != NULL)
 		buffered = (uint64_t)rk_max((int64_t)pos, rk_min((int64_t)end, (int64_t)rk_tail_start(file->tail)));
-	}
 	if (buffered > pos) {
 		rk_file_hold(file);
 		add_range(o, &(struct rk_piece){ .kind = RK_FILE, .len = (uint32_t)(buffered - pos), .u.in = { file, pos } });
@@ -164,7 +162,7 @@ rk_out_file(struct rk_out *o, struct rk_file *file, uint64_t pos, uint32_t len)
 void
 rk_out_buffer(struct rk_out *o, struct rk_buffer *b, uint32_t pos, uint32_t len)
 {
-	rk_assert((uint64_t)pos + len <= rk_buffer_own_bytes(b));
+	rk_assert((uint64_t)pos + len <= b->size);
 	rk_buffer_hold(b);
 	add_range(o, &(struct rk_piece){ .kind = RK_BUFFER, .len = len, .u.held = { b->bytes + pos, b } });
 }

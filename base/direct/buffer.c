@@ -3,22 +3,6 @@
 #include "base/mem.h"
 #include "base/direct/tail.h"
 
-struct rk_slab {
-	struct rk_list in_pool;
-	struct rk_buffers *pool;
-	struct rk_io_memory memory;
-	uint32_t used; /* buffers */
-	bool idle;     /* unused since the last rk_buffers_shrink */
-	struct rk_buffer buffer[];
-};
-
-struct single { /* a buffer outside any pool */
-	struct rk_buffer buffer;
-	struct rk_env *env;
-	uint32_t size;
-	uint8_t bytes[];
-};
-
 struct rk_io_memory
 rk_io_memory_new(struct rk_env *e, uint32_t bytes)
 {
@@ -38,113 +22,16 @@ rk_io_memory_free(struct rk_env *e, struct rk_io_memory m)
 	rk_mem_put(m.heap);
 }
 
-static bool
-add_slab(struct rk_buffers *p)
-{
-	uint32_t count = p->slab_bytes / p->size;
-
-	if (p->allocated + count > p->capacity)
-		return false;
-	struct rk_io_memory memory = rk_io_memory_new(p->env, p->slab_bytes);
-	if (memory.bytes == NULL)
-		return false;
-	struct rk_slab *s = rk_mem_get(sizeof *s + count * sizeof s->buffer[0]);
-	s->pool = p;
-	s->memory = memory;
-	rk_list_add(&p->slabs, &s->in_pool);
-	for (uint32_t i = count; i-- > 0;) {
-		s->buffer[i] = (struct rk_buffer){ .slab = s, .bytes = memory.bytes + (size_t)i * p->size };
-		rk_list_add(&p->spare, &s->buffer[i].in_spare);
-	}
-	p->allocated += count;
-	rk_budget_add(&p->env->budget, p->slab_bytes);
-	return true;
-}
-
-static void
-free_slab(struct rk_slab *s)
-{
-	struct rk_buffers *p = s->pool;
-	uint32_t count = p->slab_bytes / p->size;
-
-	rk_assert(s->used == 0 && p->allocated >= count);
-	for (uint32_t i = 0; i < count; i++)
-		rk_list_del(&s->buffer[i].in_spare);
-	rk_list_del(&s->in_pool);
-	p->allocated -= count;
-	rk_budget_add(&p->env->budget, -(int64_t)p->slab_bytes);
-	rk_io_memory_free(p->env, s->memory);
-	rk_mem_put(s);
-}
-
-struct rk_buffers *
-rk_buffers_new(struct rk_env *e, uint32_t capacity, uint32_t size, uint32_t slab_bytes)
-{
-	struct rk_buffers *p = rk_new(struct rk_buffers);
-
-	rk_assert(size > 0 && slab_bytes % size == 0);
-	*p = (struct rk_buffers){ .env = e, .capacity = capacity, .size = size, .slab_bytes = slab_bytes };
-	rk_list_init(&p->slabs);
-	rk_list_init(&p->spare);
-	return p;
-}
-
-void
-rk_buffers_free(struct rk_buffers *p)
-{
-	p->closed = true;
-	if (p->used > 0)
-		return;
-	rk_list_each_safe(&p->slabs, m, next)
-		free_slab(rk_of(m, struct rk_slab, in_pool));
-	rk_mem_put(p);
-}
-
-void
-rk_buffers_shrink(struct rk_buffers *p)
-{
-	rk_list_each_safe(&p->slabs, m, next) {
-		struct rk_slab *s = rk_of(m, struct rk_slab, in_pool);
-		if (s->idle)
-			free_slab(s);
-		else
-			s->idle = s->used == 0;
-	}
-}
-
-struct rk_buffer *
-rk_buffer_take(struct rk_buffers *p)
-{
-	rk_assert(!p->closed);
-	if (rk_list_empty(&p->spare) && !add_slab(p))
-		return NULL;
-	struct rk_buffer *b = rk_of(p->spare.prev, struct rk_buffer, in_spare);
-	rk_list_del(&b->in_spare);
-	b->refs = 1;
-	b->slab->used++;
-	b->slab->idle = false;
-	p->used++;
-	return b;
-}
-
 struct rk_buffer *
 rk_buffer_new(struct rk_env *e, uint32_t size)
 {
-	struct single *s = rk_mem_try(sizeof *s + size);
+	struct rk_buffer *b = rk_mem_try(sizeof *b + size);
 
-	if (s == NULL)
+	if (b == NULL)
 		return NULL;
-	s->buffer = (struct rk_buffer){ .bytes = s->bytes, .refs = 1 };
-	s->env = e;
-	s->size = size;
+	*b = (struct rk_buffer){ .env = e, .bytes = (uint8_t *)(b + 1), .size = size, .refs = 1 };
 	rk_budget_add(&e->budget, size);
-	return &s->buffer;
-}
-
-uint32_t
-rk_buffer_own_bytes(const struct rk_buffer *b)
-{
-	return b->slab == NULL ? ((const struct single *)b)->size : 0;
+	return b;
 }
 
 void
@@ -160,17 +47,47 @@ rk_buffer_drop(struct rk_buffer *b)
 	rk_assert(b->refs > 0);
 	if (--b->refs > 0)
 		return;
-	if (b->slab == NULL) {
-		struct single *s = rk_of(b, struct single, buffer);
-		rk_budget_add(&s->env->budget, -(int64_t)s->size);
-		rk_mem_put(s);
+	b->env->buffered_bytes -= b->buffered ? b->size : 0;
+	b->buffered = false;
+	if (b->borrowed)
 		return;
+	rk_budget_add(&b->env->budget, -(int64_t)b->size);
+	if (b->bytes != (uint8_t *)(b + 1))
+		rk_frame_free(b->env, b->bytes, b->size);
+	rk_mem_put(b);
+}
+
+struct rk_buffer *
+rk_frame_share(struct rk_env *e, struct rk_frame *f)
+{
+	if (f->shared == NULL) {
+		f->shared = rk_mem_grow(NULL, sizeof *f->shared + 1); /* so that no frame begins where it ends */
+		*f->shared = (struct rk_buffer){ .env = e, .bytes = f->bytes, .size = f->len, .borrowed = true };
 	}
-	struct rk_buffers *p = b->slab->pool;
-	rk_assert(b->slab->used > 0);
-	rk_list_add(&p->spare, &b->in_spare);
-	b->slab->used--;
-	p->used--;
-	if (p->closed)
-		rk_buffers_free(p);
+	f->shared->refs++;
+	return f->shared;
+}
+
+void *
+rk_frame_release(struct rk_frame *f)
+{
+	struct rk_frame was = *f;
+
+	*f = (struct rk_frame){ 0 };
+	if (was.shared == NULL || was.shared->refs == 0) {
+		rk_mem_put(was.shared);
+		return was.bytes;
+	}
+	was.shared->borrowed = false;
+	rk_budget_add(&was.shared->env->budget, was.len);
+	return NULL;
+}
+
+void
+rk_frame_free(struct rk_env *e, void *bytes, uint32_t len)
+{
+	if (bytes != NULL && e->world->frame_free != NULL)
+		e->world->frame_free(e, bytes, len);
+	else
+		rk_mem_put(bytes);
 }

@@ -1,8 +1,7 @@
-/* buffer.h - aligned memory for direct I/O, and a bounded pool of counted buffers made of it. For the core thread. */
+/* buffer.h - counted buffers, and aligned memory for direct I/O. For the core thread. */
 #ifndef RK_BUFFER_H
 #define RK_BUFFER_H
 #include "base/env.h"
-#include "base/list.h"
 
 /* A direct write from a huge page is one piece for the kernel and the device instead of hundreds. */
 enum { RK_HUGE_PAGE = 2 << 20 };
@@ -16,33 +15,30 @@ struct rk_io_memory rk_io_memory_new(struct rk_env *, uint32_t bytes); /* a huge
 void rk_io_memory_free(struct rk_env *, struct rk_io_memory);
 
 struct rk_buffer {
-	struct rk_list in_spare;
-	struct rk_slab *slab; /* NULL: it is from rk_buffer_new */
-	uint8_t *bytes;
-	uint32_t refs;
-};
-
-struct rk_buffers {
 	struct rk_env *env;
-	struct rk_list slabs;
-	struct rk_list spare; /* the most recently used one is last */
-	uint32_t size, slab_bytes;
-	uint32_t capacity, allocated, used; /* in buffers */
-	bool closed;
+	uint8_t *bytes;
+	uint32_t size, refs;
+	bool buffered; /* it counts in env->buffered_bytes until its last count is dropped */
+	bool borrowed; /* the bytes are those of a frame that has not been released */
 };
 
-/* Up to capacity buffers of size bytes. They are allocated a slab at a time, and charged to the memory budget. */
-struct rk_buffers *rk_buffers_new(struct rk_env *, uint32_t capacity, uint32_t size, uint32_t slab_bytes);
-void rk_buffers_free(struct rk_buffers *);   /* now, or when the last buffer is dropped */
-void rk_buffers_shrink(struct rk_buffers *); /* frees the slabs that were not used since the last call */
-struct rk_buffer *rk_buffer_take(struct rk_buffers *); /* with one count; NULL: all are in use */
+/* A buffer with one count. It is charged to the memory budget until its last count is dropped. NULL: there is no
+ * memory. */
+struct rk_buffer *rk_buffer_new(struct rk_env *, uint32_t size);
 void rk_buffer_drop(struct rk_buffer *);
 void rk_buffer_hold(struct rk_buffer *);
-
-/* An unaligned buffer outside any pool, with one count. It is charged to the memory budget until its last count is
- * dropped. NULL: there is no memory. */
-struct rk_buffer *rk_buffer_new(struct rk_env *, uint32_t size);
-uint32_t rk_buffer_own_bytes(const struct rk_buffer *); /* its size if it is from rk_buffer_new, otherwise 0 */
 /* out.c: adds a piece that holds the buffer. Adjacent ranges are merged. */
 void rk_out_buffer(struct rk_out *, struct rk_buffer *, uint32_t pos, uint32_t len);
+
+/* A received request or response, whose records can stay in its memory until they are written. */
+struct rk_frame {
+	uint8_t *bytes; /* from the heap */
+	uint32_t len;
+	struct rk_buffer *shared; /* NULL: nothing else has referred to the bytes */
+};
+
+struct rk_buffer *rk_frame_share(struct rk_env *, struct rk_frame *); /* with one more count */
+/* Ends the owner's use. Returns the bytes for the owner to free, or NULL if the last count of a buffer will do that. */
+rk_must_use void *rk_frame_release(struct rk_frame *);
+void rk_frame_free(struct rk_env *, void *bytes, uint32_t len); /* soon, where that is cheapest. NULL is allowed */
 #endif

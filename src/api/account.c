@@ -90,7 +90,7 @@ api_account(struct api_call *c)
 	int32_t client_len = (int32_t)rk_max(c->head.client_id.len, 0);
 	struct account *a = rk_mem_get(sizeof *a + (size_t)client_len);
 
-	a->head = (struct rk_account){ .holds = 1, .owner = api_owner(c), .bytes = c->frame_bytes + (int64_t)c->arena.used,
+	a->head = (struct rk_account){ .holds = 1, .owner = api_owner(c), .bytes = c->frame.len + (int64_t)c->arena.used,
 		.timers = c->shared->timers, .charge = charge, .resume_ms = resume_ms, .destroy = free_account };
 	a->shared = c->shared;
 	a->who = access_who_hold(c->who);

@@ -7,7 +7,7 @@
  * are committed. */
 #ifndef API_H
 #define API_H
-#include "base/env.h"
+#include "base/direct/buffer.h"
 #include "base/list.h"
 #include "base/say.h"
 #include "protocol/codec.h"
@@ -158,7 +158,7 @@ struct api_call {
 	void *req, *res;             /* res has its defaults when the handler gets it */
 	struct kp_encoded *encoded;  /* not NULL: one list of res was built in slices, and its entries are here */
 	int64_t now_ms, wall_ms;     /* when it arrived */
-	uint32_t frame_bytes;        /* the size of the request */
+	struct rk_frame frame;       /* the request as it was received */
 	bool too_long;               /* it has too many list entries, and is refused without its handler (limits.h) */
 	const struct core_prescan *prescan; /* of its record batches, by a network thread; NULL: none */
 	bool gone;                   /* the connection died while it waited: finish it all the same */

@@ -7,10 +7,8 @@ const struct rk_tail_limits *core_tail_limits = &rk_tail_defaults;
 static void
 fire(struct rk_timer *timer, int64_t now_ms)
 {
-	struct core *c = rk_of(timer, struct core, buffers_timer);
-
 	(void)now_ms;
-	rk_tail_pool_tick(c->env->tails);
+	core_buffers_flush(rk_of(timer, struct core, buffers_timer));
 }
 
 void
@@ -24,8 +22,10 @@ core_buffers_open(struct core *c)
 void
 core_buffers_flush(struct core *c)
 {
-	if (c->env->tails != NULL && rk_tail_pool_due_ms(c->env->tails) < c->buffers_timer.at_ms)
-		rk_timer_set(c->timers, &c->buffers_timer, rk_tail_pool_due_ms(c->env->tails));
+	int64_t due_ms = c->env->tails == NULL ? INT64_MAX : rk_tail_pool_flush(c->env->tails);
+
+	if (due_ms < c->buffers_timer.at_ms)
+		rk_timer_set(c->timers, &c->buffers_timer, due_ms);
 }
 
 void

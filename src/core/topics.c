@@ -1,6 +1,7 @@
 /* topics.c - the topics and partitions this node knows: found by name, by id, by index. */
 #include "src/core/inside.h"
 #include "base/mem.h"
+#include "storage/log/producers.h"
 
 const struct core_lineage core_no_lineage;
 
@@ -346,7 +347,7 @@ core_partition_free(struct core_partition *p)
 	c->leaders -= p->leads;
 	p->topic->partition[p->index] = NULL;
 	rk_mem_put(p->noted);
-	core_set_inheritance(p, NULL);
+	st_producers_free(p->lineage->inheritance);
 	if (p->lineage != &core_no_lineage)
 		rk_mem_put((void *)p->lineage);
 	rk_mem_put(p);

@@ -123,6 +123,7 @@ hire(struct host_pool *p)
 	rk_list_add(&p->idle, &x->idle);
 	pthread_cond_init(&x->woken, NULL);
 	if (host_thread_start(&x->thread, worker, x)) {
+		(void)pthread_setname_np(x->thread, p->stage);
 		p->threads++;
 		return;
 	}
@@ -131,10 +132,10 @@ hire(struct host_pool *p)
 }
 
 static void
-begin(struct host_pool *p, uint32_t threads, int wake_fd)
+begin(struct host_pool *p, const char *stage, uint32_t threads, int wake_fd)
 {
 	rk_assert(threads > 0);
-	*p = (struct host_pool){ .threads_max = threads, .wake_fd = wake_fd };
+	*p = (struct host_pool){ .stage = stage, .threads_max = threads, .wake_fd = wake_fd };
 	pthread_mutex_init(&p->lock, NULL);
 	rk_list_init(&p->idle);
 	rk_list_init(&p->to_wake);
@@ -145,17 +146,11 @@ begin(struct host_pool *p, uint32_t threads, int wake_fd)
 }
 
 struct host_pool *
-host_pool_beside(struct host_pool *first)
-{
-	return host_pool_sized(first, first->threads_max);
-}
-
-struct host_pool *
-host_pool_sized(struct host_pool *first, uint32_t threads)
+host_pool_beside(struct host_pool *first, const char *stage, uint32_t threads)
 {
 	struct host_pool *p = rk_new(struct host_pool);
 
-	begin(p, threads, first->wake_fd);
+	begin(p, stage, threads, first->wake_fd);
 	if (p->threads == 0) {
 		rk_mem_put(p->worker);
 		rk_mem_put(p);
@@ -180,9 +175,11 @@ host_pool_start(struct host_pool *p, uint32_t threads)
 {
 	int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 
-	if (fd < 0)
-		return host_fail(errno, "eventfd", "(the worker pool)");
-	begin(p, threads, fd);
+	if (fd < 0) {
+		rk_say(RK_ERROR, "Cannot create an eventfd: %s. Check the limit on open files (ulimit -n).", strerror(errno));
+		return RK_NO_DESCRIPTOR;
+	}
+	begin(p, "worker", threads, fd);
 	if (p->threads == 0)
 		rk_say(RK_ERROR, "Cannot start any worker thread. Check the limit on processes (ulimit -u).");
 	return p->threads == 0 ? RK_NO_MEMORY : RK_OK;
@@ -381,11 +378,11 @@ static struct host_pool *
 background_pool(struct host_pool *p, uint32_t lane)
 {
 	if (lane - RK_OBJECT_LANE < RK_OBJECT_LANES)
-		return p->background != NULL ? p->background : (p->background = host_pool_sized(p, RK_OBJECT_LANES));
+		return p->background != NULL ? p->background : (p->background = host_pool_beside(p, "tiering", RK_OBJECT_LANES));
 	if (lane - RK_COMPUTE_LANE < RK_COMPUTE_LANES)
-		return p->compute != NULL ? p->compute : (p->compute = host_pool_sized(p, RK_COMPUTE_LANES));
+		return p->compute != NULL ? p->compute : (p->compute = host_pool_beside(p, "compute", RK_COMPUTE_LANES));
 	if (lane - RK_READ_LANE < RK_READ_LANES)
-		return p->reads != NULL ? p->reads : (p->reads = host_pool_sized(p, RK_READ_THREADS));
+		return p->reads != NULL ? p->reads : (p->reads = host_pool_beside(p, "read", RK_READ_THREADS));
 	return NULL;
 }
 

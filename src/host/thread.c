@@ -24,3 +24,11 @@ host_thread_start(pthread_t *thread, void *(*fn)(void *), void *arg)
 	pthread_attr_destroy(&attr);
 	return good;
 }
+
+int64_t
+host_thread_cpu_ms(pthread_t thread)
+{
+	clockid_t id;
+
+	return pthread_getcpuclockid(thread, &id) == 0 ? host_read_clock_ns(id) / 1000000 : 0;
+}

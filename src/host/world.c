@@ -25,7 +25,8 @@
 #include "src/host/net/porter.h"
 #include "src/host/net/watchdog.h"
 
-enum { RESERVED_FDS = 64, HTTP_CONNS = 256, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
+enum { RESERVED_FDS = 64, HTTP_CONNS = 256, PASSES = 4, SLICE_NS = 100000 };
+enum { TRIM_EVERY = 64 << 20, TRIM_MS = 1000 };
 
 void
 host_look_at_clocks(struct host_world *w)
@@ -121,6 +122,7 @@ const struct rk_world host_world_calls = {
 	.work_wait = host_work_wait,
 	.files_sync_wait = host_files_sync_wait,
 	.job_prefetch = host_job_prefetch,
+	.frame_free = host_frame_free,
 	.conn_send = host_conn_send,
 	.conn_resume = host_conn_resume,
 	.conn_close = host_conn_close,
@@ -205,7 +207,6 @@ host_tune_heap(bool starting)
 void
 host_process_setup(struct host_options *o)
 {
-	(void)mallopt(M_ARENA_MAX, 2);
 	(void)mallopt(M_TRIM_THRESHOLD, 8 * 1024 * 1024);
 	host_tune_heap(false);
 	(void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
@@ -296,7 +297,9 @@ host_open(const struct host_options *o)
 	w->opt = *o;
 	host_process_setup(&w->opt);
 	w->wake_ms = w->tick_ms = w->path_ms = INT64_MAX;
+	w->trim_at_bytes = TRIM_EVERY;
 	w->files.max = w->opt.files_max;
+	w->env.job_files = w->files.max / 4;
 	rk_list_init(&w->files.warm);
 	rk_list_init(&w->syncing);
 	for (uint32_t i = 0; i < HOST_DISKS; i++) {
@@ -344,6 +347,7 @@ host_stop_workers(struct host_world *w)
 	if (w->ending)
 		return;
 	w->ending = true;
+	host_writes_start(w); /* the pool frees them */
 	event_del(&w->pool_io);
 	rk_compute_interrupt(&w->env);
 	host_pool_stop(&w->pool);
@@ -417,15 +421,21 @@ set_tick(struct host_world *w, int64_t at_ms)
 	rk_assert(rc == 0);
 }
 
-/* Gives freed memory back after a burst: what lies between blocks in use would stay otherwise. */
+static int64_t
+trim_due_ms(const struct host_world *w)
+{
+	return w->bytes_in + w->bytes_out >= w->trim_at_bytes ? w->trimmed_ms + TRIM_MS : INT64_MAX;
+}
+
+/* Gives freed memory back after a burst: what lies between blocks in use would stay otherwise. Under load, those pages
+ * are needed again at once, so that happens seldom. */
 static void
 trim(struct host_world *w)
 {
-	uint64_t moved = w->bytes_in + w->bytes_out;
-
-	if (moved - w->trimmed_at < TRIM_EVERY)
+	if (w->now_ms < trim_due_ms(w))
 		return;
-	w->trimmed_at = moved;
+	w->trim_at_bytes = w->bytes_in + w->bytes_out + (w->files.tails > 0 ? 0 : TRIM_EVERY); /* tails free theirs later */
+	w->trimmed_ms = w->now_ms;
 	malloc_trim(256 * 1024);
 }
 
@@ -433,7 +443,7 @@ bool
 host_busy(const struct host_world *w)
 {
 	return w->called || !rk_list_empty(&w->ready) || !rk_list_empty(&w->dirty) || !rk_list_empty(&w->dead)
-	    || !rk_list_empty(&w->eager) || !rk_list_empty(&w->heavy);
+	    || !rk_list_empty(&w->eager) || !rk_list_empty(&w->heavy) || w->files.write_jobs > 0;
 }
 
 static void
@@ -449,7 +459,7 @@ wait_for_events(struct host_world *w, int64_t wait_ms)
 		at = rk_min(at, w->now_ms + wait_ms);
 	if (!(flags & EVLOOP_NONBLOCK)) {
 		trim(w);
-		set_tick(w, at);
+		set_tick(w, rk_min(at, trim_due_ms(w)));
 	}
 	event_base_loop(w->base, flags);
 	host_turn_begin(w);
@@ -475,6 +485,7 @@ pass(struct host_world *w)
 		w->wake_ms = rk_min(w->wake_ms, node_events_due_ms(w->node));
 	}
 	w->called = false;
+	host_writes_start(w);
 	host_crew_wake(w);
 	host_conns_send(w);
 	host_conns_bury(w);

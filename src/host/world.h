@@ -54,6 +54,7 @@ struct host_worker {
 };
 
 struct host_pool {
+	const char *stage;    /* for the metrics, and the name of its threads */
 	pthread_mutex_t lock; /* guards everything below, up to the threads */
 	struct rk_list idle;  /* workers; the last has rested least */
 	struct host_worker *waking; /* signalled, and not running yet; NULL: none is */
@@ -73,11 +74,12 @@ struct host_pool {
 };
 
 rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */
+int64_t host_thread_cpu_ms(pthread_t);
 void host_run_in_background(void); /* the calling thread, from now on */
 void host_background_yield(void);  /* between pieces of work; does nothing on other threads */
 enum rk_err host_pool_start(struct host_pool *, uint32_t threads);
-struct host_pool *host_pool_beside(struct host_pool *); /* another of its size; NULL: no thread can be had */
-struct host_pool *host_pool_sized(struct host_pool *, uint32_t threads); /* the same, of this size */
+/* Another pool that rings the same bell. NULL: no thread can be had. */
+struct host_pool *host_pool_beside(struct host_pool *, const char *stage, uint32_t threads);
 uint32_t host_pool_queued(const struct host_pool *);     /* with those beside it */
 /* Takes the task's memory as it is: the caller embeds it and frees it in done. */
 void host_pool_give(struct host_pool *, struct host_task *);
@@ -106,7 +108,7 @@ struct host_name {
 	struct host_name *up; /* NULL: the root, or a name that is gone */
 	uint32_t refs;
 	bool lost; /* removed or replaced: opening it again must not find a newer file */
-	bool direct; /* one of its files has a tail */
+	bool has_tail; /* one of its files has */
 	uint16_t len;
 	char *text;
 };
@@ -135,7 +137,7 @@ struct host_blocks {
 struct host_file {
 	struct rk_file file;
 	struct host_name *name;
-	struct host_tail *direct; /* while it has a tail (tail.c) */
+	struct host_write *write; /* of its tail, in progress (tail.c); NULL: none */
 	struct rk_list lru; /* in files.warm while fd >= 0 */
 	struct host_unsynced unsynced;
 	struct host_blocks *blocks; /* NULL unless RK_OPEN_BLOCKS */
@@ -148,8 +150,6 @@ struct host_file {
 	uint8_t disk;  /* whose workers sync it; 0: those of everybody */
 	bool dirty;    /* written since the last good sync: closed only when nothing else is left */
 	bool linked;   /* by inodes.h, and not synced since */
-	bool overallocated; /* it may have blocks beyond its end */
-	uint32_t syncs;     /* in progress */
 	bool broken;   /* a sync failed: what the disk has is unknown for good */
 };
 
@@ -157,7 +157,7 @@ struct host_files {
 	struct rk_map names;
 	struct rk_list warm; /* open descriptors, coldest first */
 	uint32_t open, max, all;
-	uint32_t direct; /* of the open ones: for tails */
+	uint32_t tails, write_jobs; /* of the open ones, those with a tail; the jobs in world.write_job */
 	uint32_t deleted; /* of the open ones: for files that are being freed (freeing.c) */
 	uint32_t mappings;
 };
@@ -193,7 +193,7 @@ host_file_of(struct rk_file *f)
 }
 extern const struct rk_world host_world_calls;
 extern const struct rk_direct host_direct_calls;
-void host_file_release(struct host_file *); /* frees the blocks beyond its end, if that is due and needs no wait */
+void host_writes_start(struct host_world *); /* gives the writes of tails that were submitted to the workers */
 int host_fd_open_direct(int fd, int flags); /* another descriptor of the file, with O_DIRECT; -1: errno */
 
 enum rk_err host_file_open(struct rk_env *, const char *path, enum rk_open, struct rk_file **);
@@ -208,7 +208,7 @@ enum rk_err host_file_reserve(struct rk_file *, uint64_t len);
 void host_file_sync(struct rk_file *, rk_done *, void *arg);
 void host_file_sync_jointly(struct rk_file *, bool background, rk_done *, void *arg);
 enum rk_err host_file_sync_wait(struct rk_file *);
-void host_file_keep(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_done *, void *arg);
+void host_file_keep(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_job *fill, rk_done *, void *arg);
 enum rk_err host_file_pin_for_jobs(struct rk_file *);
 void host_file_unpin_for_jobs(struct rk_file *);
 enum rk_err host_job_read(struct rk_file *, uint64_t pos, void *, uint32_t len);
@@ -381,12 +381,13 @@ void host_turn_end(struct host_world *);
 
 struct host_crew { /* crew.c */
 	struct host_porter *porter[HOST_PORTERS];
-	uint32_t porters, most;
+	uint32_t porters, most, allowed; /* started; that the machine has room for; that the config allows of those */
 	struct rk_list loans;
 	uint32_t lent, dying; /* connections; those of them that are buried when they are back */
 	uint32_t lends;       /* so many more may be until the next look */
 	uint32_t pins;        /* of files in their answers */
 	uint64_t lent_ever;
+	struct host_frees *frees; /* frames that a worker is to free; NULL: none */
 	struct rk_rate busy;  /* their processor time, for the metrics */
 	bool forced;
 	bool keeps; /* forced, and busy connections stay lent */
@@ -406,6 +407,7 @@ struct host_world {
 	struct host_freeing *freeing[HOST_DISKS];     /* likewise */
 	struct host_sync_queue sync_queue[HOST_DISKS][2]; /* likewise; the second is for background syncs */
 	struct host_pool *journal_worker[HOST_DISKS];
+	struct host_write_job *write_job[HOST_DISKS]; /* that more writes may join; NULL: none */
 	struct host_inodes *inodes[HOST_DISKS];
 	struct rk_list syncing;             /* oldest first */
 	int64_t slow_ms;                    /* no slow one is said before */
@@ -464,7 +466,9 @@ struct host_world {
 	struct host_budget budget;
 	struct host_http_limit *http_limit; /* NULL: nothing serves HTTP */
 	struct host_porter *porter; /* whose world this is; NULL: the core's */
-	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, direct_bytes, trimmed_at;
+	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, buffered_bytes, direct_bytes;
+	uint64_t trim_at_bytes; /* the heap is trimmed when so many have been received and sent */
+	int64_t trimmed_ms;
 	struct rk_list coalescing; /* net/coalesce.h */
 	uint8_t *scratch; /* HOST_SCRATCH bytes, for one receive or one gathered write */
 };

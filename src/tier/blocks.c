@@ -15,7 +15,7 @@ enum { DOUBLINGS_MAX = 6, DAMAGED_BACKOFF_MAX_MS = 30000 };
 static int64_t
 size_of(const struct tier_block *b)
 {
-	return b->buffer == NULL ? 0 : rk_buffer_own_bytes(b->buffer);
+	return b->buffer == NULL ? 0 : b->buffer->size;
 }
 
 static bool
@@ -169,7 +169,7 @@ take_buffer(struct tier_cache *c, uint32_t len, bool prefetch)
 		return NULL;
 	struct rk_buffer *reused = reuse_buffer(c, size, capacity - size);
 	if (reused != NULL)
-		size = rk_buffer_own_bytes(reused);
+		size = reused->size;
 	if (shrink_to(c, capacity - size, prefetch ? ABANDONED_MS : TIER_PROTECTED_MS))
 		return reused != NULL ? reused : rk_buffer_new(c->tier->env, size);
 	if (reused != NULL)

@@ -3,7 +3,7 @@
  * A log whose appends must become durable waits in one of two queues, chosen by mode.h. At the end of an event loop
  * iteration, each queue is served unless its previous work is still in progress: the first by one journal write, the
  * second by sync rounds that start together and share a commit of the file system. Groups therefore grow when the disk
- * falls behind. Waiting records take no memory here, because they are read back from the segment. */
+ * falls behind. Waiting records take no memory here, because they are taken from the write buffers or the segment. */
 #ifndef ST_COMMIT_H
 #define ST_COMMIT_H
 #include "base/list.h"
@@ -24,7 +24,6 @@ struct st_commit_log {
 	struct rk_list *queue; /* NULL: it waits in none */
 	uint64_t bytes;        /* at the log's end, which no journal write and no commit round has taken */
 	int64_t from;          /* their first offset */
-	uint32_t crc;          /* of those bytes, if `copyable` */
 	bool copyable;
 	bool wanted;    /* the watcher waits for the log's end to become durable */
 	bool must_sync; /* a file has changed in a way that the journal cannot restore */
@@ -48,8 +47,8 @@ struct st_commit_dir {
 /* --- queue.c */
 void st_commit_enter(struct st_log *); /* it has become hot */
 void st_commit_leave(struct st_log *);
-/* These batches, from offset first on, are now the end of the active segment. */
-void st_commit_appended(struct st_log *, const uint8_t *batches, uint32_t len, int64_t first);
+/* len bytes of batches, from offset first on, are now the end of the active segment. */
+void st_commit_appended(struct st_log *, uint32_t len, int64_t first);
 void st_commit_review(struct st_log *); /* the next st_dir_flush decides what the log needs */
 void st_commit_request(struct st_log *); /* the same, and the watcher is called when the log's end is durable */
 void st_commit_enqueue(struct st_log *, struct rk_list *queue); /* NULL: none. A log keeps its place in a queue */

@@ -2,12 +2,14 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 
+enum { VOID_TAG = 2 };
 enum { UNUSED_MS = 5000, HEADS_MAX = 3 * ST_COPY_HEAD + ST_NAME_HEAD + ST_NAME_MAX };
 
 static void
 free_journal(struct st_journal *j)
 {
 	rk_assert(rk_list_empty(&j->in_frame));
+	st_fill_free(&j->fill);
 	st_ring_free(&j->ring);
 	rk_mem_put(j);
 }
@@ -31,7 +33,10 @@ name_bytes(const struct st_log *l)
 bool
 st_journal_has_room(struct st_log *l)
 {
-	return st_ring_make_room(&l->dir->journal->ring, (uint32_t)l->hot->commit.bytes + 2 * ST_COPY_HEAD + name_bytes(l));
+	struct st_journal *j = l->dir->journal;
+
+	return st_fill_has_room(&j->fill, st_log_active(l)->log)
+	    && st_ring_make_room(&j->ring, (uint32_t)l->hot->commit.bytes + 2 * ST_COPY_HEAD + name_bytes(l));
 }
 
 static void
@@ -59,7 +64,6 @@ add_name(struct st_ring *r, const struct st_log *l)
 	add_entry(r, 0, 0, ST_NAME_HEAD + e->topic_len);
 }
 
-/* The CRC shows whether the page cache still has the bytes: it may drop a page whose writeback has failed. */
 bool
 st_journal_copy(struct st_log *l)
 {
@@ -73,7 +77,9 @@ st_journal_copy(struct st_log *l)
 	rk_assert(c->segment == s->base && len <= s->bytes && rk_list_empty(&c->in_frame));
 	rk_assert(s->base <= waiting->from && waiting->from <= l->stable);
 	rk_assert(l->entry->tag.number == c->tag && l->entry->tag.edit <= l->dir->manifest->durable);
-	if (s->log == NULL || rk_file_read(s->log, s->bytes - len, to, len) != RK_OK || rk_crc32c(0, to, len) != waiting->crc)
+	c->fill = j->fill.count;
+	if (!st_fill_add(&j->fill, (struct st_fill_copy){ s->log, .to = to, .from = waiting->from, .end = l->end },
+	    s->bytes - len, len))
 		return false;
 	if (c->zone == ST_NO_ZONE)
 		add_name(&j->ring, l);
@@ -86,6 +92,23 @@ st_journal_copy(struct st_log *l)
 		c->zone = st_ring_pin_current(&j->ring);
 	st_checkpoint_count(l, 0);
 	return true;
+}
+
+/* On the journal's worker. */
+static void
+fill_frame(void *arg)
+{
+	struct st_journal *j = arg;
+
+	for (uint32_t i = 0; i < j->fill.count; i++) {
+		struct st_fill_copy *c = &j->fill.copy[i];
+		st_fill_run(c);
+		if (!c->filled) {
+			memset(c->to, 0, c->pieces.bytes);
+			rk_put64(c->to - ST_COPY_HEAD, VOID_TAG);
+		}
+	}
+	st_ring_seal(&j->ring);
 }
 
 /* Each watcher may close its log, or append to any. */
@@ -106,8 +129,9 @@ on_written(void *arg, enum rk_err err)
 		struct st_copies *c = rk_of(j->in_frame.next, struct st_copies, in_frame);
 		struct st_log *l = c->log;
 		rk_list_del(&c->in_frame);
-		if (err == RK_OK) {
-			st_check_written(l);
+		if (err == RK_OK && j->fill.copy[c->fill].filled) {
+			if (!j->fill.copy[c->fill].named)
+				st_check_written(l);
 			st_durable_journaled(l, c->from, c->to);
 		} else {
 			l->hot->commit.must_sync = true;
@@ -116,6 +140,7 @@ on_written(void *arg, enum rk_err err)
 		if (l->on_stable != NULL)
 			l->on_stable(l->on_stable_arg, l);
 	}
+	st_fill_clear(&j->fill);
 	if (err != RK_OK)
 		j->ring.dir->journal_tidy_ms = rk_now(j->ring.dir->env) + UNUSED_MS;
 	st_ring_written(&j->ring, err, on_written, j);
@@ -124,7 +149,7 @@ on_written(void *arg, enum rk_err err)
 void
 st_journal_write(struct st_dir *d)
 {
-	d->checkpoint.bytes += st_ring_write(&d->journal->ring, on_written, d->journal);
+	d->checkpoint.bytes += st_ring_write(&d->journal->ring, fill_frame, on_written, d->journal);
 }
 
 void
@@ -248,6 +273,7 @@ st_dir_journal(struct st_dir *d, uint32_t bytes)
 		d->journal = rk_new(struct st_journal);
 		d->journal->ring.dir = d;
 		rk_list_init(&d->journal->in_frame);
+		st_fill_init(&d->journal->fill);
 	}
 }
 

@@ -15,10 +15,13 @@
  *	a name  u64 0, u32 0, u32 length, u64 tag, u64 segment, u64 an edit of the manifest that has the tag, u32 partition,
  *	        the topic's ID and its name. One precedes the copies that a log needs, in case the manifest is lost
  *
+ * Tags are odd. A copy whose records could not be read gets the tag 2, which makes it void.
+ *
  * A copy is written only when its tag and all earlier records of its log are durable. */
 #ifndef ST_JOURNAL_H
 #define ST_JOURNAL_H
 #include "base/list.h"
+#include "storage/commit/fill.h"
 #include "storage/commit/ring.h"
 
 enum { ST_COPY_HEAD = 16, ST_COPY_MAX = ST_WRITE_MAX / 2, ST_NAME_HEAD = 44 };
@@ -39,6 +42,7 @@ struct st_copies {
 	int64_t segment;         /* base of the one that has the tag */
 	int64_t from, to;        /* the offsets of the latest copy */
 	struct rk_list in_frame; /* while that copy is being written */
+	uint32_t fill;           /* its place in the journal's fill */
 	int32_t zone;            /* of the first copy since the last round began */
 	int32_t syncing_zone;    /* of the first copy that the round in progress replaces */
 };
@@ -46,6 +50,7 @@ struct st_copies {
 struct st_journal {
 	struct st_ring ring;     /* its dir is NULL if that was closed during a write */
 	struct rk_list in_frame; /* of st_copies */
+	struct st_fill fill;
 	int64_t retry_ms;        /* the file is not opened before */
 	uint32_t tags;           /* of open logs */
 };
@@ -60,7 +65,7 @@ bool st_journal_accepts(const struct st_dir *, uint64_t bytes); /* now, or when 
 
 /* For a log's waiting bytes (commit.h), while no write is in progress. */
 bool st_journal_has_room(struct st_log *);
-bool st_journal_copy(struct st_log *); /* false: they cannot be read back */
+bool st_journal_copy(struct st_log *); /* false: they cannot be read now */
 void st_journal_write(struct st_dir *); /* the watchers are called when the copies are durable */
 
 /* Chooses a tag for the active segment, if the manifest can be written. The caller starts a round at once. */

@@ -25,20 +25,18 @@ st_commit_uses_queues(const struct st_log *l)
 }
 
 void
-st_commit_appended(struct st_log *l, const uint8_t *batches, uint32_t len, int64_t first)
+st_commit_appended(struct st_log *l, uint32_t len, int64_t first)
 {
 	struct st_commit_log *c = &l->hot->commit;
 
 	if (c->bytes == 0 || l->stable == first) {
-		c->bytes = c->crc = 0;
+		c->bytes = 0;
 		c->from = first;
 		c->copyable = true;
 	}
 	c->bytes += len;
 	c->must_sync |= st_log_active(l)->bytes == len; /* the round has the manifest list the segment */
 	c->copyable &= c->bytes <= ST_COPY_MAX && st_commit_uses_queues(l);
-	if (c->copyable)
-		c->crc = rk_crc32c(c->crc, batches, len);
 }
 
 void

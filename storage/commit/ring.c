@@ -76,7 +76,7 @@ st_ring_payload_max(const struct st_ring *r)
 /* --- writes */
 
 static uint32_t
-start_write(struct st_ring *r, uint64_t pos, uint32_t len, rk_done *done, void *arg)
+start_write(struct st_ring *r, uint64_t pos, uint32_t len, rk_job *fill, rk_done *done, void *arg)
 {
 	uint32_t padded = (len + RK_BLOCK - 1) / RK_BLOCK * RK_BLOCK;
 
@@ -86,7 +86,7 @@ start_write(struct st_ring *r, uint64_t pos, uint32_t len, rk_done *done, void *
 	r->writing = true;
 	r->tidying = false;
 	r->len = ST_WRITE_HEAD;
-	rk_file_keep(r->file, pos, r->frame.bytes, padded, done, arg);
+	rk_file_keep(r->file, pos, r->frame.bytes, padded, fill, done, arg);
 	return padded;
 }
 
@@ -103,7 +103,7 @@ write_header(struct st_ring *r, uint64_t pos, rk_done *done, void *arg)
 	rk_put32(p + ST_JOURNAL_HEAD, r->at.zone_bytes);
 	rk_put32(p + ST_ZONED_HEAD - 4, rk_crc32c(0, p, ST_ZONED_HEAD - 4));
 	r->zones_noted = r->at.zones;
-	(void)start_write(r, pos, ST_ZONED_HEAD, done, arg);
+	(void)start_write(r, pos, ST_ZONED_HEAD, NULL, done, arg);
 }
 
 /* Always the first frame of a zone, so the zones that begin below it are not needed. */
@@ -120,18 +120,23 @@ oldest_needed(const struct st_ring_position *at)
 }
 
 static void
-seal_frame(uint8_t *p, uint32_t len, uint64_t secret, uint64_t number, uint64_t oldest)
+head_frame(uint8_t *p, uint32_t len, uint64_t secret, uint64_t number, uint64_t oldest)
 {
 	rk_put64(p, secret);
 	rk_put32(p + 12, len);
 	rk_put64(p + 16, number);
 	rk_put64(p + 24, oldest);
-	rk_put32(p + 8, st_journal_crc(p, len));
+}
+
+void
+st_ring_seal(struct st_ring *r)
+{
+	rk_put32(r->frame.bytes + 8, st_journal_crc(r->frame.bytes, rk_get32(r->frame.bytes + 12)));
 }
 
 /* Returns the bytes of its padding. */
 static uint32_t
-write_frame(struct st_ring *r, rk_done *done, void *arg)
+write_frame(struct st_ring *r, rk_job *fill, rk_done *done, void *arg)
 {
 	struct st_ring_position *at = &r->at;
 	struct st_zone *z = &at->zone[at->current];
@@ -140,8 +145,10 @@ write_frame(struct st_ring *r, rk_done *done, void *arg)
 
 	r->full = false;
 	r->declaring = oldest_needed(at);
-	seal_frame(r->frame.bytes, len, at->secret, ++at->last, r->declaring);
-	uint32_t padded = start_write(r, zone_pos(r, at->current) + at->used, len, done, arg);
+	head_frame(r->frame.bytes, len, at->secret, ++at->last, r->declaring);
+	if (fill == NULL)
+		st_ring_seal(r);
+	uint32_t padded = start_write(r, zone_pos(r, at->current) + at->used, len, fill, done, arg);
 	z->used = at->used += padded;
 	rk_assert(at->used <= at->zone_bytes);
 	if (len > ST_WRITE_HEAD) {
@@ -152,13 +159,13 @@ write_frame(struct st_ring *r, rk_done *done, void *arg)
 }
 
 uint32_t
-st_ring_write(struct st_ring *r, rk_done *done, void *arg)
+st_ring_write(struct st_ring *r, rk_job *fill, rk_done *done, void *arg)
 {
 	if (r->state != ST_RING_OPEN || (r->len == ST_WRITE_HEAD && (!r->full || oldest_needed(&r->at) == r->at.oldest)))
 		return 0;
 	if (r->len == ST_WRITE_HEAD)
 		RK_RARE("journal: an empty frame frees a zone");
-	return write_frame(r, done, arg);
+	return write_frame(r, fill, done, arg);
 }
 
 /* The frames of the zones that are no longer needed become stale. */
@@ -315,12 +322,12 @@ erase(struct st_ring *r, uint32_t zone, rk_done *done, void *arg)
 	uint32_t len = (uint32_t)rk_min(z->stale - z->used, rk_min(ERASE_BYTES, ST_WRITE_HEAD + st_ring_payload_max(r)));
 
 	z->stale -= len;
-	if (z->stale == 0)
-		seal_frame(r->frame.bytes, ST_WRITE_HEAD, 0, 0, 0);
-	else
-		memset(r->frame.bytes, 0, ST_WRITE_HEAD);
-	memset(r->frame.bytes + ST_WRITE_HEAD, 0, len - ST_WRITE_HEAD);
-	(void)start_write(r, zone_pos(r, zone) + z->stale, len, done, arg);
+	memset(r->frame.bytes, 0, len);
+	if (z->stale == 0) {
+		head_frame(r->frame.bytes, ST_WRITE_HEAD, 0, 0, 0);
+		st_ring_seal(r);
+	}
+	(void)start_write(r, zone_pos(r, zone) + z->stale, len, NULL, done, arg);
 }
 
 void
@@ -338,7 +345,7 @@ st_ring_tidy(struct st_ring *r, rk_done *done, void *arg)
 	if ((retires &= free_zone(at) < at->zones))
 		enter_zone(at, free_zone(at));
 	if (retires || (frees && has_block))
-		(void)write_frame(r, done, arg);
+		(void)write_frame(r, NULL, done, arg);
 	for (uint32_t i = 0; i < at->zones && !r->writing; i++) {
 		const struct st_zone *z = &at->zone[i];
 		has_records |= z->since_ms != INT64_MAX || z->stale > z->used;

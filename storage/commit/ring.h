@@ -85,8 +85,10 @@ uint64_t st_ring_capacity(const struct st_ring *); /* in bytes; 0: the ring is n
 uint32_t st_ring_payload_max(const struct st_ring *);
 /* Whether the next frame can take so many more bytes. An empty frame moves to another zone if it must. */
 bool st_ring_make_room(struct st_ring *, uint32_t bytes);
-/* Writes the frame if it has entries, or if it frees a zone of a full ring. Returns the bytes of its padding. */
-uint32_t st_ring_write(struct st_ring *, rk_done *done, void *arg);
+/* Writes the frame if it has entries, or if it frees a zone of a full ring. Returns the bytes of its padding.
+ * The job fill completes the entries, and then calls st_ring_seal. */
+uint32_t st_ring_write(struct st_ring *, rk_job *fill, rk_done *done, void *arg);
+void st_ring_seal(struct st_ring *); /* sets the frame's CRC */
 /* While no write is in progress: starts one that brings old frames closer to being erased, if that is due. */
 void st_ring_tidy(struct st_ring *, rk_done *done, void *arg);
 /* For those callbacks. It may start another write, which calls done again. After an error the ring is halted. */

@@ -212,7 +212,7 @@ st_log_end_is_cold(const struct st_log *l)
 	const struct st_segment *s = l->hot == NULL || st_log_broken(l) ? NULL : st_log_active(l);
 
 	return s != NULL && !s->dirty && s->log != NULL && s->bytes % RK_BLOCK != 0 && !st_tail_in_use(l)
-	    && e->world->cold != NULL && e->world->cold(e, s->log, s->bytes - 1, 1);
+	    && !st_tail_may_begin(l) && e->world->cold != NULL && e->world->cold(e, s->log, s->bytes - 1, 1);
 }
 
 void

@@ -111,9 +111,15 @@ rk_must_use enum rk_err st_log_append_as_is(struct st_log *, const uint8_t *batc
  * another log needs. Durable. RK_NO_SPACE: nothing has changed. Waits. */
 rk_must_use enum rk_err st_log_leap(struct st_log *, int64_t offset);
 /* For records that are acknowledged without a sync: moves buffered records to the page cache, where they survive kill
- * -9, and has the next appends go there too. RK_REQUEST_TIMED_OUT: the disk is slow. RK_KAFKA_STORAGE_ERROR: it
- * broke. */
+ * -9, and has the next appends go there too. RK_REQUEST_TIMED_OUT: the disk is slow. RK_NO_SPACE: it is
+ * full. RK_KAFKA_STORAGE_ERROR: it broke. */
 rk_must_use enum rk_err st_log_unbuffer(struct st_log *);
+/* A hint that these producers are about to append to these logs, which may be NULL. */
+struct st_preload {
+	const struct st_log *log;
+	int64_t producer_id;
+};
+void st_logs_preload(const struct st_preload *, uint32_t count);
 /* Asks for stable storage of all appended so far. One sync runs at a time; calls meanwhile make one
  * more follow it: that is the group commit. on_stable (st_log_watch) tells the new stable end. With a journal, the work
  * may start only in st_dir_flush. */

@@ -185,7 +185,7 @@ write_all(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 		if (err == RK_OK)
 			err = note_all(l, p, n);
 		if (err == RK_OK)
-			st_commit_appended(l, p, n, first);
+			st_commit_appended(l, n, first);
 		p += n;
 		len -= n;
 	}

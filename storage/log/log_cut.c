@@ -25,7 +25,8 @@ reload_producers(struct st_log *l)
 static enum rk_err
 prepare(struct st_log *l, int64_t offset)
 {
-	enum rk_err err = l->copies != NULL ? st_log_sync_wait(l) : RK_OK; /* which retracts the journal's tag */
+	/* That retracts the journal's tag, and empties the write buffers. */
+	enum rk_err err = l->copies != NULL || st_tail_in_use(l) ? st_log_sync_wait(l) : RK_OK;
 
 	if (err != RK_OK)
 		return err;
@@ -455,7 +456,7 @@ succeeded(struct st_log *l)
 	rk_assert(h->count > 0);
 	if (h->count == 1) {
 		st_log_unsettle(l);
-		if (l->stable < l->end || st_tail_before_roll(l, false) != RK_OK)
+		if (l->stable < l->end || st_with_reserve(l->dir, st_tail_before_roll(l, false)) != RK_OK)
 			return false;
 		if (st_with_reserve(l->dir, st_log_roll(l, l->end)) != RK_OK)
 			return false;

@@ -114,6 +114,11 @@ struct st_dir {
 	struct st_journal *journal;      /* NULL: it is disabled */
 	struct st_commit_dir commit;
 	struct st_checkpoint_dir checkpoint;
+	struct st_buffers_dir {          /* log_tail.c */
+		int64_t period_end_ms;   /* appends are counted until then */
+		uint64_t bytes, appends;
+		int64_t busy_until_ms;   /* tails may begin until then */
+	} buffers;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_bytes;          /* its greatest size */
 	int64_t journal_tidy_ms;         /* when to look next whether the file of a journal that is not open can go */
@@ -191,8 +196,10 @@ struct st_hot {
 	struct st_commit_log commit;
 	struct st_checkpoint_log checkpoint;
 	struct {                         /* log_tail.c */
-		int64_t period_ms;       /* the start of the period in which appended bytes are counted */
+		bool direct;             /* the active segment has a tail that bypasses the page cache */
+		int64_t period_end_ms;   /* appended bytes are counted until then */
 		uint64_t period_bytes;
+		int64_t busy_until_ms, lags_until_ms; /* the log counts as busy; a reader may lag behind the buffers */
 		int64_t consumed_until_ms; /* a consumer is expected until then */
 		uint64_t unread_bytes;   /* appended since a consumer last read */
 		uint64_t sample_in, sample_out; /* bytes appended and consumed in the current sample */
@@ -495,11 +502,13 @@ rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before 
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */
 rk_must_use enum rk_err st_log_settle(struct st_log *);
 
-/* --- log_tail.c. After an error nothing was written: the log is broken, or the disk is slow (RK_REQUEST_TIMED_OUT). */
+/* --- log_tail.c. After an error nothing was written: the log is broken, or the disk is full or slow
+ * (RK_REQUEST_TIMED_OUT). */
 /* Appends to the active segment's write buffers. RK_NOT_FOUND: it has none now, and takes a plain write. */
 rk_must_use enum rk_err st_tail_append(struct st_log *, const uint8_t *batches, uint32_t len);
 rk_must_use enum rk_err st_tail_before_roll(struct st_log *, bool patient);
 void st_tail_abandon(struct st_log *); /* before a deleted or broken log is freed: does not wait for the disk */
+bool st_tail_may_begin(const struct st_log *); /* it is hot */
 bool st_tail_in_use(const struct st_log *);
 void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consumer or follower reads there */
 

@@ -1,21 +1,51 @@
-/* log_tail.c - when a log's appends go through write buffers (base/direct/tail.h) instead of the page cache.
+/* log_tail.c - when appends go through write buffers (base/direct/tail.h), and when those bypass the page cache.
  *
- * Only the active segment has a tail, and only while the log is busy, every acknowledgement waits for a sync, and no
- * reader lags behind the buffers or has gone silent. Anything else ends the tail and delays the next one. */
+ * The active segment has a tail while its directory is busy and has room, and every acknowledgement waits for a sync.
+ * Otherwise an append is written at once, which is quicker than waking a worker. The tail is written directly while
+ * the log itself is busy, and no reader lags behind the buffers or has gone silent. */
 #include "storage/log/log_in.h"
 #include "base/direct/tail.h"
 
-/* For how many of the pool's periods the page cache is used. */
-enum { AFTER_END = 1, AFTER_EARLY_ACK = 10, AFTER_LAG = 300, AFTER_LAST_CONSUMER = 3600 };
+enum { AFTER_EARLY_ACK = 10, AFTER_LAG = 300, AFTER_LAST_CONSUMER = 3600 }; /* in the pool's periods */
+/* A directory is busy with as many bytes as BUSY_LOGS busy logs, or with BUSY_APPENDS appends in a period. */
+enum { BUSY_LOGS = 8, BUSY_APPENDS = 1000 };
+enum { SPARE_POOLS = 4 }; /* the free space that buffering needs */
 
-static void
-put_off(struct st_log *l, int64_t periods)
+static int64_t
+after_periods(const struct st_log *l, int64_t periods)
 {
 	struct rk_env *e = st_log_env(l);
-	int64_t until_ms = rk_now(e) + periods * rk_tail_pool_limits(e->tails)->period_ms;
 
-	l->tail_after_ms = rk_max(l->tail_after_ms, until_ms);
+	return rk_now(e) + periods * rk_tail_pool_limits(e->tails)->period_ms;
 }
+
+/* --- the directory */
+
+/* A buffered record is acknowledged before it takes its space, so buffering stops before the disk is full. */
+static bool
+has_room(struct st_dir *d)
+{
+	struct rk_space space;
+
+	return rk_space_of(d->env, d->path, &space) == RK_OK
+	    && space.free_bytes / SPARE_POOLS >= rk_tail_pool_bytes(d->env->tails);
+}
+
+static void
+count_append(struct st_log *l, uint32_t len)
+{
+	const struct rk_tail_limits *limits = rk_tail_pool_limits(l->dir->env->tails);
+	struct st_buffers_dir *b = &l->dir->buffers;
+	bool busy = (b->bytes += len) >= BUSY_LOGS * (uint64_t)limits->busy || ++b->appends >= BUSY_APPENDS;
+
+	if (!busy && rk_now(l->dir->env) < b->period_end_ms)
+		return;
+	b->period_end_ms = after_periods(l, 1);
+	b->bytes = b->appends = 0;
+	b->busy_until_ms = busy && has_room(l->dir) ? b->period_end_ms : 0;
+}
+
+/* --- direct writes */
 
 static void
 on_loaded(void *arg, enum rk_err err)
@@ -38,33 +68,20 @@ load_unread(struct st_log *l)
 		e->world->file_bring(s->log, s->bytes - len, len, on_loaded, NULL);
 }
 
-/* Acknowledged records that the segment lacks now are in the journal, which a broken log does not release. */
-static void
-ended(void *arg, enum rk_err err)
-{
-	struct st_log *l = arg;
-
-	put_off(l, AFTER_END);
-	if (err == RK_OK)
-		load_unread(l);
-	else if (!st_log_broken(l))
-		st_log_break(l, "buffered records could not be written", err);
-}
-
 static bool
 is_busy(struct st_log *l, uint32_t len)
 {
-	struct rk_env *e = st_log_env(l);
-	const struct rk_tail_limits *limits = rk_tail_pool_limits(e->tails);
 	struct st_hot *h = l->hot;
+	int64_t now_ms = rk_now(st_log_env(l));
 
-	if (rk_now(e) - h->tail.period_ms >= limits->period_ms) {
-		h->tail.period_ms = rk_now(e);
+	if (now_ms >= h->tail.period_end_ms) {
+		h->tail.period_end_ms = after_periods(l, 1);
 		h->tail.period_bytes = 0;
 	}
-	bool busy = h->tail.period_bytes >= limits->busy;
+	if (h->tail.period_bytes >= rk_tail_pool_limits(st_log_env(l)->tails)->busy)
+		h->tail.busy_until_ms = after_periods(l, 2);
 	h->tail.period_bytes += len;
-	return busy;
+	return now_ms < h->tail.busy_until_ms;
 }
 
 /* Consumers that have stopped will probably come back for the records that they have missed. */
@@ -74,14 +91,6 @@ is_awaited(const struct st_log *l)
 	struct rk_env *e = st_log_env(l);
 
 	return rk_now(e) < l->hot->tail.consumed_until_ms && l->hot->tail.unread_bytes > rk_tail_pool_window(e->tails);
-}
-
-static void
-expect_lag(struct st_log *l)
-{
-	put_off(l, AFTER_LAG);
-	if (st_tail_in_use(l))
-		rk_tail_retire(st_log_active(l)->log->tail);
 }
 
 /* If one of several consumers stops, each appended byte is consumed one time fewer. A sample is twice as long as a
@@ -94,8 +103,8 @@ sample_fan_out(struct st_log *l, uint32_t len)
 	if (h->tail.sample_in > 2 * (uint64_t)rk_tail_pool_window(st_log_env(l)->tails)) {
 		uint64_t fan_out = (h->tail.sample_out + h->tail.sample_in / 2) / h->tail.sample_in;
 		if (fan_out < h->tail.fan_out) {
-			h->tail.missed_bytes = st_tail_in_use(l) ? 2 * h->tail.sample_in : 0;
-			expect_lag(l);
+			h->tail.missed_bytes = h->tail.direct ? 2 * h->tail.sample_in : 0;
+			h->tail.lags_until_ms = after_periods(l, AFTER_LAG);
 		}
 		h->tail.fan_out = fan_out;
 		h->tail.sample_in = h->tail.sample_out = 0;
@@ -103,34 +112,55 @@ sample_fan_out(struct st_log *l, uint32_t len)
 	h->tail.sample_in += len;
 }
 
-static void
-begin_if_useful(struct st_log *l, struct st_segment *s, uint32_t len)
+static bool
+wants_direct(struct st_log *l, uint32_t len)
 {
-	struct rk_env *e = st_log_env(l);
-	struct st_hot *h = l->hot;
-	bool verifying = h->unverified != NULL || (l->sync != NULL && l->sync->verify != NULL);
+	sample_fan_out(l, len);
+	bool wants = is_busy(l, len) && rk_now(st_log_env(l)) >= l->hot->tail.lags_until_ms && !is_awaited(l);
 
-	if (l->rules->cached || !is_busy(l, len) || rk_now(e) < l->tail_after_ms || verifying || st_log_is_future(l))
-		return;
-	if (!rk_tail_begin(e->tails, s->log, s->bytes, (uint64_t)l->rules->segment_bytes, ended, l))
-		put_off(l, AFTER_END);
+	l->hot->tail.unread_bytes += len;
+	return wants;
+}
+
+/* --- a log's tail */
+
+/* Acknowledged records that the segment lacks now are in the journal, which a broken log does not release. */
+static void
+ended(void *arg, enum rk_err err)
+{
+	struct st_log *l = arg;
+
+	if (err == RK_OK && l->hot->tail.direct)
+		load_unread(l);
+	l->hot->tail.direct = false;
+	if (err != RK_OK && !st_log_broken(l))
+		st_log_break(l, "buffered records could not be written", err);
+}
+
+bool
+st_tail_may_begin(const struct st_log *l)
+{
+	int64_t now_ms = rk_now(st_log_env(l));
+
+	return now_ms < l->dir->buffers.busy_until_ms && now_ms >= l->tail_after_ms && !l->rules->cached
+	    && l->hot->unverified == NULL && (l->sync == NULL || l->sync->verify == NULL) && !st_log_is_future(l);
 }
 
 enum rk_err
 st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 {
+	struct rk_tail_pool *pool = st_log_env(l)->tails;
 	struct st_segment *s = st_log_active(l);
 
 	rk_assert(s->log != NULL);
-	if (st_log_env(l)->tails == NULL)
+	if (pool == NULL)
 		return RK_NOT_FOUND;
-	sample_fan_out(l, len);
-	bool unwanted = is_awaited(l);
-	if (s->log->tail == NULL && !unwanted)
-		begin_if_useful(l, s, len);
-	else if (s->log->tail != NULL && unwanted)
+	count_append(l, len);
+	bool direct = wants_direct(l, len), wanted = st_tail_may_begin(l);
+	if (s->log->tail != NULL && (!wanted || direct != l->hot->tail.direct))
 		rk_tail_retire(s->log->tail);
-	l->hot->tail.unread_bytes += len;
+	if (s->log->tail == NULL && wanted && rk_tail_begin(pool, s->log, s->bytes, direct, ended, l))
+		l->hot->tail.direct = direct;
 	if (s->log->tail != NULL && !l->rules->cached && rk_tail_append(s->log->tail, s->bytes, batches, len))
 		return RK_OK;
 	enum rk_err err = rk_tail_end(s->log, false);
@@ -141,11 +171,8 @@ enum rk_err
 st_tail_before_roll(struct st_log *l, bool patient)
 {
 	struct rk_file *f = st_log_active(l)->log;
-	int64_t after_ms = l->tail_after_ms;
-	enum rk_err err = f == NULL ? RK_OK : rk_tail_end(f, patient);
 
-	l->tail_after_ms = after_ms;
-	return err;
+	return f == NULL ? RK_OK : rk_tail_end(f, patient);
 }
 
 enum rk_err
@@ -153,9 +180,8 @@ st_log_unbuffer(struct st_log *l)
 {
 	if (st_log_env(l)->tails == NULL)
 		return RK_OK;
-	struct rk_file *f = l->hot == NULL ? NULL : st_log_active(l)->log;
-	put_off(l, AFTER_EARLY_ACK);
-	return f == NULL ? RK_OK : rk_tail_end(f, false);
+	l->tail_after_ms = after_periods(l, AFTER_EARLY_ACK);
+	return l->hot == NULL ? RK_OK : st_tail_before_roll(l, false);
 }
 
 void
@@ -172,11 +198,9 @@ st_tail_abandon(struct st_log *l)
 void
 st_log_consumed(struct st_log *l, uint64_t bytes)
 {
-	struct rk_env *e = st_log_env(l);
-
-	if (e->tails == NULL || l->hot == NULL)
+	if (st_log_env(l)->tails == NULL || l->hot == NULL)
 		return;
-	l->hot->tail.consumed_until_ms = rk_now(e) + AFTER_LAST_CONSUMER * rk_tail_pool_limits(e->tails)->period_ms;
+	l->hot->tail.consumed_until_ms = after_periods(l, AFTER_LAST_CONSUMER);
 	l->hot->tail.unread_bytes = 0;
 	l->hot->tail.sample_out += bytes;
 }
@@ -191,16 +215,14 @@ void
 st_tail_note_read(struct st_log *l, uint32_t seg, uint32_t pos)
 {
 	const struct rk_tail_pool *pool = st_log_env(l)->tails;
-	const struct st_hot *h = l->hot;
+	struct st_hot *h = l->hot;
 	int64_t behind = -(int64_t)pos;
 
 	if (pool == NULL)
 		return;
-	for (uint32_t i = seg, window = rk_tail_pool_window(pool); i < h->count; i++) {
-		behind += h->seg[i].bytes;
-		if (behind <= window)
-			continue;
-		expect_lag(l);
-		return;
-	}
+	if (h->tail.direct && st_tail_in_use(l))
+		rk_tail_wanted(st_log_active(l)->log->tail);
+	for (uint32_t i = seg, window = rk_tail_pool_window(pool); i < h->count && behind <= window; i++)
+		if ((behind += h->seg[i].bytes) > window)
+			h->tail.lags_until_ms = after_periods(l, AFTER_LAG);
 }

@@ -899,3 +899,16 @@ st_producers_read(struct st_producers *t, struct rk_str kafka, struct rk_str mor
 		read_more(t, m + MORE_HEAD, m + more.len, rk_get32(m + 12));
 	return RK_OK;
 }
+
+void
+st_producers_preload(const struct st_producers *t, int64_t id, int depth)
+{
+	if (depth == 0)
+		rk_preload(t, sizeof *t);
+	if (depth == 0 || id < 0 || t->map.count == 0)
+		return;
+	struct rk_node *const *link = &t->map.slot[hash(id) & (t->map.cap - 1)];
+	if (depth == 3 && *link != NULL && (*link)->hash != hash(id))
+		link = &(*link)->next;
+	rk_preload(depth == 1 ? (const void *)link : *link, depth == 1 ? 1 : sizeof(struct st_producer));
+}

@@ -85,4 +85,6 @@ void st_producers_write(const struct st_producers *, struct rk_arena *, struct r
 rk_must_use enum rk_err st_producers_read(struct st_producers *, struct rk_str kafka, struct rk_str more);
 /* Whether the last read brought all five batches of each: the companion was there, and this snapshot's. */
 bool st_producers_whole(const struct st_producers *);
+/* For st_logs_preload: the table at depth 0, then the producer's slot, the first producer there, and the second. */
+void st_producers_preload(const struct st_producers *, int64_t id, int depth);
 #endif

@@ -2,7 +2,6 @@
  *
  * The file tells whether it was preallocated: the topic's config may have changed after it was made. */
 #include "storage/log/log_in.h"
-#include "base/direct/tail.h"
 #include "base/mem.h"
 
 enum { BLOCK = 65536, PROBE = 8 };
@@ -15,8 +14,6 @@ st_segment_trim(struct st_log *l, struct st_segment *s)
 
 	if (err == RK_OK)
 		err = rk_file_size(s->log, &size);
-	if (err == RK_OK)
-		rk_tail_trim(s->log);
 	if (err != RK_OK || size <= s->bytes)
 		return err;
 	st_durable_written(s, ST_FILE_RECORDS);

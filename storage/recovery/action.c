@@ -5,7 +5,6 @@
 #include "storage/recovery/steps.h"
 #include "storage/dir/pledge.h"
 #include "storage/integrity/aside.h"
-#include "base/direct/tail.h"
 #include "base/logging/rare.h"
 
 /* Sets aside what was not torn but damaged: the segment's tail, and the segments behind it. */
@@ -192,8 +191,6 @@ st_recovery_make_durable(struct st_check *c)
 	rk_assert(l->start <= l->end);
 	if (l->end != c->recovery_point || (uint64_t)c->done >= st_cycle_bytes / ST_CYCLE_LOGS)
 		st_checkpoint_count(l, (uint64_t)c->done); /* or each start of a crash loop would read more */
-	if (l->entry->tag.number != 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
-		rk_tail_trim(st_log_active(l)->log);
 	/* Once from below what was checked, for the aborted transactions; and, when that was from a
 	 * snapshot without its companion, from the newest good one. Then their state as of now goes
 	 * to stable storage, unless a resume point in the active segment has it. */

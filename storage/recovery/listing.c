@@ -6,7 +6,6 @@
 #include "storage/recovery/steps.h"
 #include "storage/file.tbl"
 #include "storage/text.h"
-#include "base/direct/tail.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "storage/integrity/aside.h"
@@ -310,8 +309,6 @@ measure(struct st_log *l, struct st_segment *s, uint32_t newer_segments)
 	}
 	s->bytes = (uint32_t)size;
 	s->padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(s);
-	if (err == RK_OK && newer_segments <= 1)
-		rk_tail_trim(s->log);
 	if (s->log != NULL)
 		rk_file_drop(s->log);
 	s->log = NULL;

@@ -323,7 +323,7 @@ st_remote_download(struct st_remote *r, const struct st_remote_segment *s, const
 	struct download *d = st_op_new(r, sizeof *d, s, done, arg);
 
 	rk_assert(range.len > 0 && (uint64_t)range.pos + range.len <= s->bytes);
-	rk_assert(to == NULL || range.len <= rk_buffer_own_bytes(to));
+	rk_assert(to == NULL || range.len <= to->size);
 	d->range = range;
 	d->op.result.damaged_pos = range.pos;
 	d->op.target = to;

@@ -830,7 +830,7 @@ START_TEST(a_principal_without_a_tenant_or_quota_is_not_refused_for_its_waiting_
 {
 	somebody.principal = rk_lit("User:alice");
 	b.w.env.budget.limit = 4 << 20;
-	call.frame_bytes = 1 << 20;
+	call.frame.len = 1 << 20;
 	config_is("t", "compression.type", "gzip");
 	occupy_worker();
 	ck_assert_int_eq(numbered_after_wait(0, 0), RK_OK);
@@ -844,7 +844,7 @@ START_TEST(a_tenants_waiting_requests_hold_a_quarter_of_the_budget_and_keep_thei
 
 	join_tenant();
 	b.w.env.budget.limit = 4 << 20;
-	call.frame_bytes = 1 << 20;
+	call.frame.len = 1 << 20;
 	config_is("t", "compression.type", "gzip");
 	occupy_worker();
 	ck_assert_int_eq(numbered("t", 0), RK_REQUEST_TIMED_OUT);
@@ -868,7 +868,7 @@ START_TEST(one_larger_request_may_wait_unless_a_quota_pauses_it)
 	ck_assert_int_eq(access_quota_set(shared.quotas, QUOTA_REQUEST, (struct quota_part){ .is = QUOTA_ABSENT },
 	    (struct quota_part){ QUOTA_NAMED, rk_lit("test") }, 1), RK_OK);
 	b.w.env.budget.limit = 4 << 20;
-	call.frame_bytes = 3 << 20;
+	call.frame.len = 3 << 20;
 	struct rk_account *account = api_account(&call);
 	ck_assert_ptr_nonnull(account);
 	account->charge(account, 1000000000);

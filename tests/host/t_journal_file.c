@@ -26,7 +26,7 @@ start(struct rk_file *f, uint32_t block, uint32_t count, char fill)
 {
 	memset(bytes + block, fill, count * RK_BLOCK);
 	result[block] = PENDING;
-	rk_file_keep(f, block * RK_BLOCK, bytes + block, count * RK_BLOCK, store, &result[block]);
+	rk_file_keep(f, block * RK_BLOCK, bytes + block, count * RK_BLOCK, NULL, store, &result[block]);
 	ck_assert_int_eq(result[block], PENDING);
 }
 

@@ -210,7 +210,7 @@ START_TEST(a_journal_write_overtakes_the_queued_syncs)
 	w->pool.threads_max = 1;
 	ck_assert_int_eq(rk_file_open(e, in("journal"), RK_OPEN_BLOCKS, &journal), RK_OK);
 	sync_all();
-	rk_file_keep(journal, 0, block, RK_BLOCK, store, &written);
+	rk_file_keep(journal, 0, block, RK_BLOCK, NULL, store, &written);
 	ck_assert_int_eq(await(&written), RK_OK);
 	hung = false;
 	rk_file_drop(journal);

@@ -44,7 +44,7 @@ flush(void *node)
 	if (shelf.dir != NULL)
 		shelf_flush();
 	if (shelf.w.env.tails != NULL)
-		rk_tail_pool_tick(shelf.w.env.tails);
+		(void)rk_tail_pool_flush(shelf.w.env.tails);
 }
 
 static void
@@ -82,9 +82,8 @@ shelf_use_buffers(struct sim_buffers buffers)
 {
 	rk_assert(shelf.w.env.tails == NULL);
 	shelf.buffers = buffers;
-	shelf.w.direct_block = buffers.block;
-	if (buffers.block > 0)
-		shelf.w.env.tails = rk_tail_pool_new(&shelf.w.env, buffers.pool_bytes, &buffers.limits);
+	sim_buffers_apply(&shelf.w, &buffers);
+	shelf.w.env.tails = rk_tail_pool_new(&shelf.w.env, buffers.pool_bytes, &buffers.limits);
 }
 
 static void

@@ -529,7 +529,8 @@ history(uint64_t seed, bool direct)
 	sim_world_init(&w, &sim, disk, NULL, &none);
 	w.no_folders = seed % 2 == 1;
 	buffers = sim_buffers_of(seed);
-	w.direct_block = direct ? buffers.block : 0;
+	buffers.pool_bytes = direct ? buffers.pool_bytes : 0;
+	sim_buffers_apply(&w, &buffers);
 	sim_world_begin(&w, &sim);
 	rules = (struct st_rules){.segment_ms = INT64_MAX / 2,
 	    .segment_index_bytes = 1 << 20,
@@ -549,7 +550,7 @@ history(uint64_t seed, bool direct)
 		}
 		if (below(2) == 0)
 			st_dir_flush(dir);
-		rk_tail_pool_tick(w.env.tails);
+		(void)rk_tail_pool_flush(w.env.tails);
 		if (st_log_broken(lg))
 			below(3) == 0 ? power_goes() : killed();
 	}

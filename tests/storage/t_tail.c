@@ -1,4 +1,5 @@
 /* t_tail.c - logs with write buffers, case by case. The simulators and t_power have the random histories. */
+#include "base/mem.h"
 #include "storage/dir/pledge.h"
 #include "storage/integrity/scrub.h"
 #include "tests/claim.h"
@@ -10,6 +11,12 @@ static struct rk_tail *
 tail_of(int log)
 {
 	return st_log_active(shelf.at[log].log)->log->tail;
+}
+
+static bool
+is_direct(int log)
+{
+	return tail_of(log) != NULL && shelf.at[log].log->hot->tail.direct;
 }
 
 static int64_t
@@ -34,7 +41,8 @@ pass(int periods)
 {
 	for (int i = 0; i < periods; i++) {
 		shelf.w.clock_ms += PERIOD_MS;
-		rk_tail_pool_tick(shelf.w.env.tails);
+		(void)rk_tail_pool_flush(shelf.w.env.tails);
+		shelf_rest();
 	}
 }
 
@@ -44,11 +52,11 @@ begin(void)
 {
 	shelf_begin(1, 1 << 20);
 	shelf.w.direct_trouble = 0;
-	shelf_use_buffers((struct sim_buffers){ .block = 512, .pool_bytes = POOL,
-	    .limits = { .buffer = BUFFER, .slab = 2 * BUFFER, .batch = 2 * BUFFER, .keep = KEEP, .reserve = POOL / 2,
-		.busy = 4 * RECORD, .period_ms = PERIOD_MS } });
+	shelf_use_buffers((struct sim_buffers){ .pool_bytes = POOL,
+	    .limits = { .copied = 256, .block = 512, .batch = 2 * BUFFER, .keep = KEEP, .busy = RECORD,
+		.period_ms = PERIOD_MS } });
 	produce(0, 26);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 	ck_assert_int_gt(unwritten(0), 0);
 	ck_assert_uint_gt(shelf.w.direct_writes, 0);
 	ck_assert_int_eq(shelf.at[0].told, shelf.at[0].end);
@@ -159,17 +167,112 @@ START_TEST(a_full_disk_that_fails_the_sync_after_write_caching_is_a_loss)
 }
 END_TEST
 
-START_TEST(a_slow_or_idle_log_holds_no_memory_and_no_disk_space)
+START_TEST(a_quiet_directory_holds_no_memory)
 {
-	produce(1, 3);
-	ck_assert_ptr_null(tail_of(1));
-	ck_assert_int_gt(rk_budget_used(&shelf.w.env.budget), 0);
+	ck_assert(rk_budget_used(&shelf.w.env.budget) > 0);
 	pass(5);
 	ck_assert_ptr_null(tail_of(0));
 	ck_assert_int_eq(unwritten(0), 0);
-	ck_assert_uint_eq(sim_inode_reserved(sim_file_of(st_log_active(shelf.at[0].log)->log)->inode), 0);
-	ck_assert_int_eq(rk_budget_used(&shelf.w.env.budget), 0);
-	ck_assert_int_eq(rk_tail_pool_due_ms(shelf.w.env.tails), INT64_MAX);
+	ck_assert(rk_budget_used(&shelf.w.env.budget) == 0 && shelf.w.env.buffered_bytes == 0);
+	ck_assert_int_eq(rk_tail_pool_flush(shelf.w.env.tails), INT64_MAX);
+	produce(1, 3);
+	ck_assert_ptr_null(tail_of(1));
+}
+END_TEST
+
+START_TEST(a_quiet_log_in_a_busy_directory_is_written_a_period_later)
+{
+	for (int i = 0; i < 5; i++) {
+		ck_assert_int_eq(shelf_append(1, 100), RK_OK);
+		shelf_rest();
+	}
+	ck_assert(tail_of(1) != NULL && !is_direct(1) && unwritten(1) > 0 && shelf.at[1].told == 5);
+	pass(1);
+	ck_assert(tail_of(1) == NULL && unwritten(1) == 0);
+}
+END_TEST
+
+/* The frame has a batch in its middle. */
+static struct rk_frame
+append_in_frame(int log, uint32_t frame_bytes)
+{
+	struct shelved *s = &shelf.at[log];
+	struct rk_str like = shelf.at[0].batch[0];
+	struct rk_frame frame = { .bytes = rk_mem_get(frame_bytes), .len = frame_bytes };
+	uint8_t *batch = memcpy(frame.bytes + 100, like.at, (size_t)like.len);
+	struct st_appended done;
+
+	shelf.w.env.frame = &frame;
+	ck_assert_int_eq(st_log_append(s->log, batch, (uint32_t)like.len, kp_batch_epoch(batch), 0, &done), RK_OK);
+	shelf.w.env.frame = NULL;
+	s->batch[s->end++] = rk_arena_str(&shelf.arena, (struct rk_str){ (char *)batch, like.len });
+	st_log_sync(s->log);
+	return frame;
+}
+
+START_TEST(a_frame_outlives_its_request_and_counts_in_full)
+{
+	struct rk_out out;
+	int64_t used = rk_budget_used(&shelf.w.env.budget), buffered = shelf.w.env.buffered_bytes;
+	struct rk_frame frame = append_in_frame(0, POOL / 8);
+	const uint8_t *batch = frame.bytes + 100;
+
+	ck_assert_int_eq(shelf.w.env.buffered_bytes, buffered + POOL / 8);
+	ck_assert_ptr_null(rk_frame_release(&frame));
+	ck_assert_int_eq(rk_budget_used(&shelf.w.env.budget), used + POOL / 8);
+	read_from(shelf.at[0].end - 1, &out);
+	ck_assert(out.count == 1 && out.piece[0].u.mem == batch);
+	pass(5);
+	ck_assert_int_eq(rk_budget_used(&shelf.w.env.budget), POOL / 8);
+	check_pieces(&out, shelf.at[0].end - 1, shelf.at[0].end);
+	rk_out_drop(&out);
+	ck_assert(rk_budget_used(&shelf.w.env.budget) == 0 && shelf.w.env.buffered_bytes == 0);
+}
+END_TEST
+
+START_TEST(a_frame_stays_with_a_request_that_outlives_its_write)
+{
+	struct rk_frame frame = append_in_frame(0, POOL / 8);
+	void *bytes = frame.bytes;
+
+	pass(5);
+	ck_assert_int_eq(shelf.w.env.buffered_bytes, 0);
+	ck_assert_ptr_eq(rk_frame_release(&frame), bytes);
+	rk_mem_put(bytes);
+	produce(0, 26);
+	frame = append_in_frame(0, 2 * POOL); /* it does not fit */
+	ck_assert(frame.shared == NULL && unwritten(0) == 0);
+	rk_mem_put(frame.bytes);
+	shelf_rest();
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
+static void
+lose_page(uint32_t at)
+{
+	static const char zeros[8];
+
+	pass(5);
+	produce(0, 1);
+	const struct st_segment *s = st_log_active(shelf.at[0].log);
+	uint64_t pos = s->bytes + at;
+	ck_assert(tail_of(0) == NULL && shelf_append(0, RECORD) == RK_OK);
+	ck_assert_int_eq(rk_file_write(s->log, pos, zeros, sizeof zeros), RK_OK);
+	sim_disk_faults(shelf.disk)->sync_eio = 1000000;
+	sim_disk_faults(shelf.disk)->only = "/d/t-0";
+	shelf_rest();
+	ck_assert(st_dir_failed(shelf.dir) && shelf.at[0].told == shelf.at[0].end - 1);
+	sim_disk_faults(shelf.disk)->sync_eio = 0;
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+
+START_TEST(the_journal_takes_no_batch_that_the_page_cache_has_lost)
+{
+	lose_page(0); /* the base offset */
+	lose_page(17); /* the CRC */
 }
 END_TEST
 
@@ -205,7 +308,7 @@ START_TEST(a_reader_near_the_end_is_served_from_the_buffers)
 	check_pieces(&out, shelf.at[0].end - 25, shelf.at[0].end);
 	rk_out_drop(&out);
 	produce(0, 1);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 }
 END_TEST
 
@@ -218,10 +321,10 @@ START_TEST(a_lagging_reader_brings_the_page_cache_back_for_minutes)
 	rk_out_drop(&out);
 	pass(290);
 	produce(0, 20);
-	ck_assert_ptr_null(tail_of(0));
+	ck_assert(tail_of(0) != NULL && !is_direct(0));
 	pass(20);
 	produce(0, 20);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 }
 END_TEST
 
@@ -229,14 +332,14 @@ START_TEST(a_consumer_that_stops_finds_its_backlog_in_the_page_cache)
 {
 	st_log_consumed(shelf.at[0].log, RECORD);
 	produce(0, 20);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 	produce(0, 20);
 	pass(3500);
 	produce(0, 20);
-	ck_assert_ptr_null(tail_of(0));
+	ck_assert(tail_of(0) != NULL && !is_direct(0));
 	pass(200);
 	produce(0, 20);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 }
 END_TEST
 
@@ -252,15 +355,15 @@ produce_for(uint64_t consumers, int records)
 START_TEST(one_of_three_consumers_stops_and_the_page_cache_is_used_for_minutes)
 {
 	produce_for(3, 170);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 	produce_for(2, 100);
-	ck_assert_ptr_null(tail_of(0));
+	ck_assert(tail_of(0) != NULL && !is_direct(0));
 	pass(290);
 	produce_for(2, 20);
-	ck_assert_ptr_null(tail_of(0));
+	ck_assert(tail_of(0) != NULL && !is_direct(0));
 	pass(20);
 	produce_for(2, 20);
-	ck_assert_ptr_nonnull(tail_of(0));
+	ck_assert(is_direct(0));
 }
 END_TEST
 
@@ -326,18 +429,58 @@ START_TEST(a_hung_write_refuses_appends_past_the_limit_and_loses_nothing)
 }
 END_TEST
 
-START_TEST(a_full_disk_refuses_the_append_and_not_the_later_write)
+/* Another program takes all the space. */
+static void
+fill_disk(void)
 {
 	enum rk_err err;
 
-	sim_disk_faults(shelf.disk)->space_bytes = sim_disk_used(shelf.disk);
+	sim_disk_faults(shelf.disk)->space_bytes = 1;
 	while ((err = shelf_append(0, RECORD)) == RK_OK)
 		shelf_rest();
-	ck_assert_int_eq(err, RK_NO_SPACE);
-	ck_assert(!st_log_broken(shelf.at[0].log));
-	ck_assert_int_eq(unwritten(0), 0);
+	pass(3);
+	ck_assert(err == RK_NO_SPACE && unwritten(0) > 0 && !st_log_broken(shelf.at[0].log));
+}
+
+START_TEST(buffered_records_wait_for_room_on_a_full_disk)
+{
+	struct rk_out out;
+
+	fill_disk();
+	read_from(shelf.at[0].end - 1, &out);
+	check_pieces(&out, shelf.at[0].end - 1, shelf.at[0].end);
+	rk_out_drop(&out);
+	ck_assert_int_eq(st_log_truncate(shelf.at[0].log, 1), RK_NO_SPACE);
+	st_log_sync_files(shelf.at[0].log);
+	pass(3);
+	ck_assert(shelf.at[0].log->synced < shelf.at[0].end && !st_log_broken(shelf.at[0].log));
 	sim_disk_faults(shelf.disk)->space_bytes = 0;
+	pass(1);
+	ck_assert(unwritten(0) == 0 && shelf.at[0].log->synced == shelf.at[0].end);
 	produce(0, 1);
+}
+END_TEST
+
+START_TEST(a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal)
+{
+	fill_disk();
+	(void)st_log_prepare_close(shelf.at[0].log);
+	shelf_rest();
+	ck_assert(st_log_broken(shelf.at[0].log) && shelf.at[0].log->sync == NULL);
+	sim_disk_faults(shelf.disk)->space_bytes = 0;
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
+START_TEST(a_disk_that_fills_up_gets_its_last_records_at_once)
+{
+	enum rk_err err;
+
+	sim_disk_faults(shelf.disk)->space_bytes = sim_disk_used(shelf.disk) + 5 * POOL;
+	while ((err = shelf_append(0, 4 * RECORD)) == RK_OK)
+		shelf_rest();
+	ck_assert(err == RK_NO_SPACE && tail_of(0) == NULL && !st_log_broken(shelf.at[0].log));
 }
 END_TEST
 
@@ -360,14 +503,17 @@ main(void)
 	const TTest *const all[] = { acknowledged_records_survive_a_kill_and_a_power_failure,
 		a_clean_stop_leaves_complete_segments, unsynced_records_survive_a_kill_once_they_are_unbuffered,
 		unbuffering_also_covers_the_first_append_to_a_closed_log,
-		a_switch_to_write_caching_empties_the_buffers, a_slow_or_idle_log_holds_no_memory_and_no_disk_space,
+		a_switch_to_write_caching_empties_the_buffers, a_quiet_directory_holds_no_memory,
+		a_quiet_log_in_a_busy_directory_is_written_a_period_later, a_frame_outlives_its_request_and_counts_in_full,
+		a_frame_stays_with_a_request_that_outlives_its_write, the_journal_takes_no_batch_that_the_page_cache_has_lost,
 		a_full_disk_that_fails_the_sync_after_write_caching_is_a_loss,
 		a_response_keeps_its_bytes_after_a_truncation, a_reader_near_the_end_is_served_from_the_buffers,
 		a_lagging_reader_brings_the_page_cache_back_for_minutes, unread_responses_cannot_take_more_than_the_pool,
 		one_of_three_consumers_stops_and_the_page_cache_is_used_for_minutes,
 		a_consumer_that_stops_finds_its_backlog_in_the_page_cache, a_deletion_does_not_wait_for_a_hung_write,
 		the_scrub_sees_buffered_records, a_hung_write_refuses_appends_past_the_limit_and_loses_nothing,
-		a_full_disk_refuses_the_append_and_not_the_later_write,
+		buffered_records_wait_for_room_on_a_full_disk, a_disk_that_fills_up_gets_its_last_records_at_once,
+		a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal,
 		after_a_failed_write_the_journal_has_the_acknowledged_records };
 
 	return claims("tail", all, rk_countof(all), begin, shelf_end);

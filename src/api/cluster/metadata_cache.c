@@ -116,7 +116,7 @@ insert(struct api_metadata_cache *m, const struct entry *fresh, const char *byte
 	if (e == NULL)
 		return NULL;
 	*e = *fresh;
-	if (last != NULL && last->pos + last->len + e->len <= rk_buffer_own_bytes(last->buffer)) {
+	if (last != NULL && last->pos + last->len + e->len <= last->buffer->size) {
 		e->buffer = last->buffer;
 		e->pos = last->pos + last->len;
 		rk_buffer_hold(e->buffer);
@@ -124,7 +124,7 @@ insert(struct api_metadata_cache *m, const struct entry *fresh, const char *byte
 		e->buffer = rk_buffer_new(m->shared->env, (uint32_t)rk_max(e->len, BUFFER_BYTES));
 		if (e->buffer == NULL)
 			return NULL;
-		m->buffer_bytes += rk_buffer_own_bytes(e->buffer);
+		m->buffer_bytes += e->buffer->size;
 	}
 	memcpy(e->buffer->bytes + e->pos, bytes, e->len);
 	rk_map_add(&m->entries, &e->node, rk_hash(&e->topic, sizeof e->topic, e->variant));

@@ -7,6 +7,8 @@
  * The bytes stay in the request's frame: checked, stamped with their offsets there, written once. A
  * request whose acks=all is not met at once waits on its partitions and on one timer. Kafka answers
  * a partition that is named twice once, with the later records: so do we. */
+#include "base/mem.h"
+#include "protocol/batch.h"
 #include "protocol/gen/produce.h"
 #include "src/api/account.h"
 #include "src/api/records/early.h"
@@ -30,6 +32,7 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
 /* A client's timeout is meant for replicas, of which a single one never makes it wait in Kafka; a
  * disk gets this long at least. */
 enum { SYNC_MS = 1000 };
+enum { PRELOADED = 16 }; /* batches whose state is loaded into the CPU's cache together */
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement, or for a confirmation of its refusal */
@@ -237,7 +240,9 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	p->topic->counts.produce_requests++;
 	core_counts(c->shared->core)->produce_requests++;
 	a.admin = admin(c);
+	c->shared->env->frame = &c->frame;
 	api_tenant_append(c, p, &a);
+	c->shared->env->frame = NULL;
 	a.err = lacks_verification(&a) ? RK_NOT_LEADER_OR_FOLLOWER : a.err;
 	o->error_code = rk_err_wire(a.err);
 	o->base_offset = a.base_offset;
@@ -523,6 +528,32 @@ awaits_prefetch(struct produce *w, const struct kp_produce_req *q)
 	return true;
 }
 
+/* For the batches from that topic and index on. */
+static void
+preload(const struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t index)
+{
+	struct core_partition *p[PRELOADED];
+	const struct kp_records *records[PRELOADED];
+	struct st_preload logs[PRELOADED];
+	uint32_t count = 0;
+
+	for (; topic < q->topic_data.len && count < PRELOADED; topic++, index = 0) {
+		const topic_in *t = &q->topic_data.at[topic];
+		const struct core_topic *known = c->head.version >= 13 ? core_topic_of(c->shared->core, t->topic_id)
+		    : core_topic_named(c->shared->core, t->name);
+		for (; known != NULL && index < t->partition_data.len && count < PRELOADED; index++) {
+			const part_in *in = &t->partition_data.at[index];
+			if ((uint32_t)in->index >= known->partitions || in->records.len < KP_BATCH_HEAD)
+				continue;
+			rk_preload(p[count] = known->partition[in->index], sizeof **p);
+			rk_preload((records[count++] = &in->records)->at, KP_BATCH_HEAD);
+		}
+	}
+	for (uint32_t i = 0; i < count; i++)
+		logs[i] = (struct st_preload){ p[i] == NULL ? NULL : p[i]->log, kp_batch_producer(records[i]->at) };
+	st_logs_preload(logs, count);
+}
+
 static enum api_fate
 append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *res, struct produce *w)
 {
@@ -530,6 +561,8 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
 			if (!api_steps_more(&w->steps))
 				return api_steps_pause(&w->steps);
+			if (w->number > 0 && w->number % PRELOADED == 0)
+				preload(c, q, w->topic, w->index);
 			if (awaits_prefetch(w, q))
 				return api_steps_wait(&w->steps);
 			int32_t i = w->topic, k = w->index++, n = w->number++;
@@ -642,6 +675,7 @@ api_produce(struct api_call *c, const struct kp_produce_req *q, struct kp_produc
 	uint32_t parts;
 
 	rk_assert(c->head.version >= 3);
+	preload(c, q, 0, 0);
 	enum rk_err err = look(c, q, &null, &message);
 	if (err == RK_OK && null)
 		return API_SILENT; /* Kafka trips over it and never answers */

@@ -36,13 +36,22 @@ host_disk_of(const struct host_world *w, const char *path)
 	return 0;
 }
 
+/* They mostly wait for the disk, but the writes of tails also take CPU time. */
+static uint32_t
+disk_threads(const struct host_world *w)
+{
+	int64_t threads = rk_max(w->pool.threads_max, w->crew.most / 2);
+
+	return (uint32_t)(conf_is_set(w->opt.conf, "num.io.threads") ? rk_min(threads, w->opt.conf->num_io_threads) : threads);
+}
+
 struct host_pool *
 host_workers_of_disk(struct host_world *w, uint8_t disk)
 {
 	if (disk == 0 || w->ending)
 		return &w->pool;
 	if (w->disk[disk] == NULL)
-		w->disk[disk] = host_pool_beside(&w->pool);
+		w->disk[disk] = host_pool_beside(&w->pool, "disk", disk_threads(w));
 	return w->disk[disk] != NULL ? w->disk[disk] : &w->pool;
 }
 
@@ -68,6 +77,7 @@ struct sync {
 	atomic_int stage; /* enum stage; error is final once it is FINISHED */
 	rk_job *job;      /* of host_file_job; else NULL */
 	const void *from; /* of file_keep; else NULL */
+	rk_job *fill;
 	uint64_t pos;
 	uint32_t len;
 	uint32_t zeros; /* written after it */
@@ -127,6 +137,8 @@ run_sync(void *arg)
 		s->running_ms = 0;
 		return;
 	}
+	if (s->fill != NULL)
+		s->fill(s->arg);
 	s->error = host_fault_wait(s->error);
 	atomic_store(&s->stage, RUNNING);
 	if (s->fd >= 0 && s->error == 0 && s->data_only)
@@ -192,8 +204,6 @@ synced(void *arg, enum rk_err err)
 	if (s->fd >= 0) {
 		host_file_unpin(f);
 		err = judge(f, s->error);
-		f->syncs--;
-		host_file_release(f);
 	} else {
 		err = s->task.err;
 	}
@@ -233,7 +243,6 @@ pin_descriptor(struct sync *s)
 		return;
 	s->fd = f->fd;
 	host_file_pin(f);
-	f->syncs++;
 	f->dirty = false; /* what is written from now on is the next sync's */
 	host_writeback_forget(f);
 }
@@ -257,7 +266,6 @@ await_others(struct sync *s, struct host_sync_queue *q)
 	struct host_file *f = s->file;
 
 	f->dirty = true;
-	f->syncs--;
 	host_file_unpin(f);
 	s->fd = -1;
 	atomic_store(&s->stage, QUEUED);
@@ -277,7 +285,7 @@ start(struct sync *s, bool waited)
 		s->task.err = judge(f, 0); /* it was removed meanwhile, so nothing is left to sync */
 	s->task.done = file_synced;
 	if (s->queue->background && !s->data_only) /* all start at once, and must leave workers for the other syncs */
-		s->task.lane = BACKGROUND_LANE + s->queue->started % (uint32_t)rk_max(1, world_of(f)->pool.threads_max * 3 / 4);
+		s->task.lane = BACKGROUND_LANE + s->queue->started % (uint32_t)rk_max(1, host_disk_workers(f)->threads_max * 3 / 4);
 	s->queue->started++;
 	host_pool_give(host_disk_workers(f), &s->task);
 }
@@ -378,18 +386,20 @@ journal_worker(struct host_file *f)
 	struct host_world *w = world_of(f);
 
 	if (w->journal_worker[f->disk] == NULL && !w->ending)
-		w->journal_worker[f->disk] = host_pool_sized(&w->pool, 1);
+		w->journal_worker[f->disk] = host_pool_beside(&w->pool, "journal", 1);
 	return w->journal_worker[f->disk] == NULL || w->ending ? host_disk_workers(f) : w->journal_worker[f->disk];
 }
 
 void
-host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_done *done, void *arg)
+host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_job *fill, rk_done *done,
+    void *arg)
 {
 	struct sync *s = new_sync(file, done, arg);
 
 	rk_assert(s->file->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
 	pin_descriptor(s);
 	s->from = from;
+	s->fill = fill;
 	s->pos = pos;
 	s->len = len;
 	s->zeros = zeros_after(s->file->blocks, pos + len, len);
@@ -436,7 +446,6 @@ host_file_sync_wait(struct rk_file *file)
 	if (error == 0)
 		error = sync_fd(f->fd, f, f->linked);
 	err = judge(f, error != 0 ? error : error_of_workers(f));
-	host_file_release(f);
 	if (!world_of(f)->serving)
 		host_notify_alive(world_of(f));
 	return err;
@@ -481,7 +490,6 @@ host_files_sync_wait(struct rk_file *const *files, enum rk_err *results, uint32_
 				continue;
 			host_file_unpin(f);
 			results[i] = judge(f, all[i].error != 0 ? all[i].error : error_of_workers(f));
-			host_file_release(f);
 		}
 	}
 }

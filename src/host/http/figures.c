@@ -87,6 +87,35 @@ idleness(struct host_world *w, struct rk_host_row *h)
 }
 
 static void
+add_stage(struct rk_sheet *s, const char *name, int64_t cpu_ms, uint32_t threads)
+{
+	*rk_sheet_row(s, stage, rk_str_of(name)) = (struct rk_stage_row){ .cpu_s = (double)cpu_ms / 1e3, .threads = threads };
+}
+
+/* A stage has one pool, or one for each disk. Its row is made at the last of them. */
+static void
+stages(const struct host_world *w, struct rk_sheet *s)
+{
+	add_stage(s, "core", host_thread_cpu_ns() / 1000000, 1);
+	add_stage(s, "network", host_crew_cpu_ms(w), w->crew.allowed);
+	for (const struct host_pool *p = &w->pool; p != NULL; p = p->next) {
+		const struct host_pool *last = NULL;
+		int64_t cpu_ms = 0;
+		uint32_t threads = 0;
+		for (const struct host_pool *q = &w->pool; q != NULL; q = q->next) {
+			if (strcmp(q->stage, p->stage) != 0)
+				continue;
+			for (uint32_t i = 0; i < q->threads; i++)
+				cpu_ms += host_thread_cpu_ms(q->worker[i].thread);
+			threads += q->threads_max;
+			last = q;
+		}
+		if (p == last)
+			add_stage(s, p->stage, cpu_ms, threads);
+	}
+}
+
+static void
 listeners(struct host_world *w, struct rk_sheet *s)
 {
 	for (uint32_t i = 0; i < w->opt.conf->listener_count; i++) {
@@ -142,7 +171,8 @@ host_figures(struct host_world *w, struct rk_sheet *s)
 		.loans = (double)w->crew.lent_ever, .accepted = (double)w->accepted, .dialled = (double)w->dialled,
 		.frames = (double)w->frames, .bytes_in = (double)w->bytes_in, .bytes_out = (double)w->bytes_out,
 		.warmups = (double)w->warmups, .syncs = (double)w->syncs, .keeps = (double)w->keeps,
-		.direct_bytes = (double)w->direct_bytes, .files = w->files.all,
+		.buffered_bytes = (double)w->buffered_bytes, .direct_bytes = (double)w->direct_bytes,
+		.files = w->files.all,
 		.files_open = w->files.open, .files_max = w->files.max, .jobs = host_pool_queued(&w->pool),
 		.born_s = (double)w->born_ms / 1e3, .wall_s = (double)w->wall_ms / 1e3, .is = 1 };
 	h->log_dropped = (double)host_log_dropped();
@@ -150,6 +180,7 @@ host_figures(struct host_world *w, struct rk_sheet *s)
 	budget(&w->budget, h);
 	host_http_figures(w, &h->http_conns, &h->http_evicted);
 	idleness(w, h);
+	stages(w, s);
 	if (w->opt.conf != NULL) {
 		listeners(w, s);
 		directories(w, s);

@@ -7,6 +7,7 @@
  * ROOKERY_THREADS=N in the environment is for tests: N porters whatever the configuration and the machine say, every
  * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4.
  * With "N,keep", for benchmarks, only idle connections are called back. */
+#include <malloc.h>
 #include "src/config/config.h"
 #include "src/host/cgroup.h"
 #include "src/host/net/porter.h"
@@ -14,6 +15,18 @@
 enum { LOOK_MS = 100, REVIEW_MS = 1000, SILENT_MS = 3000 };
 enum { BULK_FRAME = 2048 };
 enum { BUSY = 85, FREE = 30, CALM = 70 }; /* percent of one processor */
+
+/* The config can change while the node runs. */
+static void
+set_allowed(struct host_world *w)
+{
+	const struct conf *conf = w->opt.conf;
+	struct host_crew *c = &w->crew;
+
+	c->allowed = c->forced || conf != NULL ? c->most : 0;
+	if (!c->forced && conf != NULL && conf_is_set(conf, "num.network.threads"))
+		c->allowed = (uint32_t)rk_min(c->most, conf->num_network_threads);
+}
 
 void
 host_crew_open(struct host_world *w)
@@ -30,14 +43,8 @@ host_crew_open(struct host_world *w)
 	c->most = (uint32_t)rk_max(0, rk_min(most, HOST_PORTERS));
 	c->looked_ms = c->reviewed_ms = w->now_ms;
 	c->idle_ms = -1;
-}
-
-static uint32_t
-allowed(const struct host_world *w)
-{
-	const struct host_crew *c = &w->crew;
-
-	return c->forced ? c->most : w->opt.conf == NULL ? 0 : (uint32_t)rk_min(c->most, w->opt.conf->num_network_threads);
+	set_allowed(w);
+	(void)mallopt(M_ARENA_MAX, 2 + (int)c->most); /* the core would wait for the porters' locks */
 }
 
 /* The one with the least to do; a new one rather than one that has something. NULL: there is none. */
@@ -47,10 +54,10 @@ choose(struct host_world *w)
 	struct host_crew *c = &w->crew;
 	struct host_porter *best = NULL;
 
-	for (uint32_t i = 0; i < c->porters && i < allowed(w); i++)
+	for (uint32_t i = 0; i < c->porters && i < c->allowed; i++)
 		if (!c->porter[i]->silent && (best == NULL || c->porter[i]->loans < best->loans))
 			best = c->porter[i];
-	if ((best == NULL || best->loans > 0) && c->porters < allowed(w)
+	if ((best == NULL || best->loans > 0) && c->porters < c->allowed
 	    && (c->porter[c->porters] = host_porter_start(w, c->porters + 1)) != NULL)
 		best = c->porter[c->porters++];
 	return best;
@@ -81,21 +88,13 @@ host_crew_offer(struct host_conn *c, uint32_t len)
 
 /* --- looks */
 
-static int64_t
-cpu_ms(pthread_t thread)
-{
-	clockid_t id;
-
-	return pthread_getcpuclockid(thread, &id) == 0 ? host_read_clock_ns(id) / 1000000 : 0;
-}
-
 int64_t
 host_crew_cpu_ms(const struct host_world *w)
 {
 	int64_t ms = 0;
 
 	for (uint32_t i = 0; i < w->crew.porters; i++)
-		ms += cpu_ms(w->crew.porter[i]->thread);
+		ms += host_thread_cpu_ms(w->crew.porter[i]->thread);
 	return ms;
 }
 
@@ -142,7 +141,7 @@ review(struct host_world *w)
 	bool surplus = false;
 
 	for (uint32_t i = 0; i < c->porters; i++) {
-		surplus |= i >= allowed(w) && c->porter[i]->loans > 0;
+		surplus |= i >= c->allowed && c->porter[i]->loans > 0;
 		if (c->porter[i]->loans > 0 || c->porter[i]->silent)
 			ping(w, i);
 	}
@@ -161,8 +160,9 @@ static void
 look(struct host_world *w)
 {
 	struct host_crew *c = &w->crew;
-	int64_t span = w->now_ms - c->looked_ms, core = cpu_ms(pthread_self());
-	int64_t idle = allowed(w) > 0 && (core - c->core_ms) * 100 >= BUSY * span ? idle_ms(w) : -1;
+	int64_t span = w->now_ms - c->looked_ms, core = host_thread_cpu_ms(pthread_self());
+	set_allowed(w);
+	int64_t idle = c->allowed > 0 && (core - c->core_ms) * 100 >= BUSY * span ? idle_ms(w) : -1;
 
 	c->lends = idle >= 0 && c->idle_ms >= 0 && (idle - c->idle_ms) * 100 >= FREE * span ? 1 + c->lent / 2 : 0;
 	c->idle_ms = idle;
@@ -191,13 +191,27 @@ host_crew_hear(struct host_world *w)
 		look(w);
 }
 
+/* The core wakes one porter, which wakes the others. */
 void
 host_crew_wake(struct host_world *w)
 {
+	struct host_porter *first = NULL;
+	uint64_t others = 0;
+
+	_Static_assert(HOST_PORTERS <= 64, "each has a bit");
 	for (uint32_t i = 0; i < w->crew.porters; i++) {
-		atomic_store_explicit(&w->crew.porter[i]->timed, w->env.timed, memory_order_relaxed);
-		host_ring_wake(&w->crew.porter[i]->to);
+		struct host_porter *p = w->crew.porter[i];
+		if (atomic_load_explicit(&p->timed, memory_order_relaxed) != w->env.timed)
+			atomic_store_explicit(&p->timed, w->env.timed, memory_order_relaxed);
+		if (!host_ring_owes_wake(&p->to))
+			continue;
+		others |= (uint64_t)(first != NULL) << i;
+		first = first != NULL ? first : p;
 	}
+	if (first == NULL)
+		return;
+	atomic_fetch_or(&first->relay, others);
+	host_ring_ring(&first->to);
 }
 
 bool
@@ -219,6 +233,5 @@ host_crew_end(struct host_world *w)
 		host_look_at_clocks(w);
 		host_crew_hear(w);
 	}
-	while (w->crew.porters > 0)
-		host_porter_end(w->crew.porter[--w->crew.porters]);
+	host_porters_end(&w->crew);
 }

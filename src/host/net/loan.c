@@ -138,6 +138,7 @@ frame(struct host_conn *c, const struct host_message *m)
 
 	*f = (struct host_frame){ .bytes = m->with, .len = m->count, .last = m->what == HOST_LAST_FRAME,
 		.verified = m->verified };
+	rk_preload(f->bytes, (size_t)rk_min(f->len, 3 * RK_CACHE_LINE)); /* its header is in the porter's cache */
 	while (*end != NULL)
 		end = &(*end)->next;
 	*end = f;
@@ -196,7 +197,8 @@ back(struct host_loan *l)
 	host_budget_settle(c);
 	c->loan = NULL;
 	rk_list_del(&l->in);
-	w->crew.lent--;
+	if (--w->crew.lent == 0)
+		host_frees_start(w);
 	l->porter->loans--;
 	rk_mem_put(twin);
 	rk_mem_put(l);

@@ -88,6 +88,8 @@ run(void *arg)
 	for (bool going = true; going; host_turn_end(w)) {
 		event_base_loop(w->base, EVLOOP_ONCE | (!host_busy(w) && host_ring_sleep(&p->to) ? 0 : EVLOOP_NONBLOCK));
 		host_ring_awake(&p->to);
+		for (uint64_t others = atomic_exchange(&p->relay, 0); others != 0; others &= others - 1)
+			host_ring_ring(&p->crew->porter[__builtin_ctzll(others)]->to);
 		host_turn_begin(w);
 		w->env.timed = atomic_load_explicit(&p->timed, memory_order_relaxed);
 		going = obey(p);
@@ -154,6 +156,7 @@ host_porter_start(struct host_world *core, uint32_t number)
 	char name[32];
 
 	p->world.porter = p;
+	p->crew = &core->crew;
 	p->world.budget.total = core->budget.total;
 	p->world.opt.request_max_bytes = core->opt.request_max_bytes;
 	p->world.no_cachestat = core->no_cachestat;
@@ -170,12 +173,16 @@ host_porter_start(struct host_world *core, uint32_t number)
 	return p;
 }
 
+/* One may still ring another's bell, so none is freed before all have ended. */
 void
-host_porter_end(struct host_porter *p)
+host_porters_end(struct host_crew *c)
 {
-	rk_assert(p->loans == 0);
-	host_ring_put(&p->to, (struct host_message){ .what = HOST_QUIT });
-	host_ring_wake(&p->to);
-	pthread_join(p->thread, NULL);
-	free_porter(p);
+	for (uint32_t i = 0; i < c->porters; i++) {
+		rk_assert(c->porter[i]->loans == 0);
+		host_ring_put(&c->porter[i]->to, (struct host_message){ .what = HOST_QUIT });
+		host_ring_ring(&c->porter[i]->to);
+		pthread_join(c->porter[i]->thread, NULL);
+	}
+	while (c->porters > 0)
+		free_porter(c->porter[--c->porters]);
 }

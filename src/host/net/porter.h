@@ -34,6 +34,8 @@ enum host_word {
 struct host_porter {
 	struct host_ring to, from;
 	atomic_bool timed; /* as in the core's rk_env */
+	_Atomic uint64_t relay; /* a bit for each porter of the crew that it is to wake for the core */
+	const struct host_crew *crew;
 	bool decompresses; /* rookery.validate.compressed.batches */
 	/* the core's */
 	pthread_t thread;
@@ -66,7 +68,7 @@ struct host_frame { /* a porter read it, and the node is not ready for it */
 
 /* --- porter.c */
 struct host_porter *host_porter_start(struct host_world *core, uint32_t number); /* NULL: it cannot be had now */
-void host_porter_end(struct host_porter *);                                       /* it has no loans. Waits */
+void host_porters_end(struct host_crew *);                                        /* none has a loan. Waits */
 /* On its thread, of a twin. */
 void host_porter_frame(struct host_conn *, uint8_t *frame, uint32_t len);
 void host_porter_sent(struct host_conn *, uint32_t answers);
@@ -77,6 +79,10 @@ void host_loan_send(struct host_conn *, struct host_send *);    /* the last of i
 void host_loan_read_on(struct host_conn *);
 void host_loan_recall(struct host_conn *);                      /* harmless when it is not lent */
 void host_loans_hear(struct host_porter *);                     /* all that it has said */
+
+/* --- free.c */
+void host_frame_free(struct rk_env *, void *frame, uint32_t len);
+void host_frees_start(struct host_world *); /* of the frames that wait for a full batch */
 
 /* --- crew.c: how many there are, and who is lent when */
 void host_crew_open(struct host_world *);

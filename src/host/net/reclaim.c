@@ -27,7 +27,7 @@ blocks_held_by(const struct host_conn *c)
 	for (const struct host_send *s = c->head; s != NULL; s = s->next)
 		for (uint32_t i = s->at; i < s->count; i++)
 			if (s->piece[i].kind == RK_BUFFER && s->piece[i].u.held.buffer != last)
-				bytes += rk_buffer_own_bytes(last = s->piece[i].u.held.buffer);
+				bytes += (last = s->piece[i].u.held.buffer)->size;
 	return bytes;
 }
 

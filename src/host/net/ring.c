@@ -45,12 +45,26 @@ host_ring_put(struct host_ring *r, struct host_message m)
 	r->news |= !m.can_wait;
 }
 
+bool
+host_ring_owes_wake(struct host_ring *r)
+{
+	bool news = r->news;
+
+	r->news = false;
+	return news && atomic_exchange(&r->asleep, false);
+}
+
+void
+host_ring_ring(const struct host_ring *r)
+{
+	(void)eventfd_write(r->bell, 1);
+}
+
 void
 host_ring_wake(struct host_ring *r)
 {
-	if (r->news && atomic_exchange(&r->asleep, false))
-		(void)eventfd_write(r->bell, 1);
-	r->news = false;
+	if (host_ring_owes_wake(r))
+		host_ring_ring(r);
 }
 
 static bool

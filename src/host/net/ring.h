@@ -31,7 +31,9 @@ rk_must_use bool host_ring_open(struct host_ring *); /* false: no descriptor; it
 void host_ring_close(struct host_ring *);
 /* --- the writer */
 void host_ring_put(struct host_ring *, struct host_message);
-void host_ring_wake(struct host_ring *);
+bool host_ring_owes_wake(struct host_ring *); /* true once: the reader sleeps on news, and any thread is to ring */
+void host_ring_ring(const struct host_ring *);
+void host_ring_wake(struct host_ring *); /* both */
 /* --- the reader */
 bool host_ring_take(struct host_ring *, struct host_message *);
 /* True: it is empty, and the bell will ring when it is not; so it stays until host_ring_awake. */

@@ -158,7 +158,7 @@ start(struct rk_objects *objects, struct rk_object_request *q)
 	rk_list_add(&s->jobs, &j->link);
 	evtimer_assign(&j->overdue, s->world->base, on_overdue, s);
 	evtimer_add(&j->overdue, &(struct timeval){ .tv_sec = (rk_min(q->timeout_ms, INT32_MAX) + OVERDUE_MS) / 1000 });
-	if (*pool == NULL && (*pool = host_pool_sized(&s->world->pool, threads[q->verb])) == NULL)
+	if (*pool == NULL && (*pool = host_pool_beside(&s->world->pool, "store", threads[q->verb])) == NULL)
 		host_transfer_fail(&j->transfer, RK_OBJECT_LOCAL, "no thread can be started; check ulimit -u");
 	if (strlen(q->key) > RK_OBJECT_KEY_MAX)
 		host_transfer_fail(&j->transfer, RK_OBJECT_REJECTED, "the key is longer than %d bytes", RK_OBJECT_KEY_MAX);

@@ -15,6 +15,7 @@
  * inside done, node_link_free too. */
 #ifndef NODE_CLIENT_H
 #define NODE_CLIENT_H
+#include "base/direct/buffer.h"
 #include "base/list.h"
 #include "src/node/node.h"
 
@@ -48,7 +49,7 @@ struct node_ask {
 
 /* From inside done: the answer that it is told of stays, for as long as its asker keeps this. */
 struct node_kept {
-	void *frame; /* NULL: nothing is kept */
+	struct rk_frame frame; /* without bytes: nothing is kept */
 	struct rk_arena arena;
 	struct rk_budget *budget; /* where its bytes are charged; NULL: nowhere */
 	int64_t bytes;

@@ -153,24 +153,23 @@ tell(struct node_ask *a, enum rk_err err)
 void
 node_answer_keep(struct node *n, struct node_kept *k)
 {
-	rk_assert(n->told != NULL && n->told->frame != NULL && k->frame == NULL);
+	rk_assert(n->told != NULL && n->told->frame.bytes != NULL && k->frame.bytes == NULL);
 	*k = *n->told;
 	if (k->budget != NULL)
 		rk_budget_add_remote(k->budget, k->bytes);
-	n->told->frame = NULL;
+	n->told->frame = (struct rk_frame){ 0 };
 	rk_arena_init(&n->told->arena, 0);
 }
 
 void
 node_kept_drop(struct node_kept *k)
 {
-	if (k->frame == NULL)
+	if (k->frame.bytes == NULL)
 		return;
 	if (k->budget != NULL)
 		rk_budget_add_remote(k->budget, -k->bytes);
 	rk_arena_free(&k->arena);
-	rk_mem_put(k->frame);
-	k->frame = NULL;
+	rk_mem_put(rk_frame_release(&k->frame));
 }
 
 void
@@ -685,7 +684,7 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 		rk_conn_resume(conn);
 	if (a != NULL && err == RK_OK)
 		look_for_denial(w, key, res);
-	w->answer.frame = frame;
+	w->answer.frame = (struct rk_frame){ .bytes = frame, .len = len };
 	w->answer.budget = w->remote ? &w->node->env->budget : NULL;
 	w->answer.bytes = len + (int64_t)w->answer.arena.used;
 	w->node->told = &w->answer;
@@ -693,8 +692,7 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 		a->done(a, err, err == RK_OK ? res : NULL, version);
 	w->node->told = NULL;
 	rk_arena_reset(&w->answer.arena);
-	rk_mem_put(w->answer.frame);
-	w->answer.frame = NULL;
+	rk_mem_put(rk_frame_release(&w->answer.frame));
 	leave_if_idle(w);
 }
 

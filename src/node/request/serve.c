@@ -31,7 +31,8 @@
 #include "src/node/request/outcomes.h"
 #include "src/node/senders/senders.h"
 
-enum { SPARES_MAX = 64, DOUBT_LOOK_MS = 5, PRODUCE = 0, METADATA = 3, FIND_COORDINATOR = 10, API_VERSIONS = 18,
+enum { SPARES_MIN = 64, SPARES_MAX = 1024, SPARES_EACH = 5 };
+enum { DOUBT_LOOK_MS = 5, PRODUCE = 0, METADATA = 3, FIND_COORDINATOR = 10, API_VERSIONS = 18,
 	SASL_AUTHENTICATE = 36, DELETE_TOPICS = 20, ALTER_CONFIGS = 33, INCREMENTAL_ALTER_CONFIGS = 44 };
 enum { UNPACED_BYTES = 512 }; /* timing a Produce request of this size would be a noticeable part of its cost */
 
@@ -62,6 +63,18 @@ node_call_take(struct node *n)
 	return k;
 }
 
+static void
+keep_spares(struct node *n, uint32_t count)
+{
+	for (; n->spares > count; n->spares--) {
+		struct node_call *k = n->spare;
+		n->spare = k->api.node;
+		rk_arena_free(&k->api.arena);
+		rk_mem_put(k);
+	}
+}
+
+/* One commit can end all requests that the connections have in flight, and they send as many again. */
 void
 node_call_drop(struct node_call *k)
 {
@@ -75,7 +88,7 @@ node_call_drop(struct node_call *k)
 	rk_out_drop(&k->out);
 	if (k->api.encoded != NULL)
 		rk_out_drop(&k->api.encoded->out);
-	node_waste(n, k->frame, k->len);
+	node_waste(n, k->api.frame.shared == NULL ? k->frame : rk_frame_release(&k->api.frame), k->len);
 	k->frame = NULL;
 	rk_budget_add(&n->env->budget, -NODE_CALL_BYTES);
 	if (n->large == k)
@@ -83,16 +96,12 @@ node_call_drop(struct node_call *k)
 	access_who_drop(k->api.who);
 	k->api.who = NULL;
 	rk_list_del(&k->link);
-	if (n->spares < SPARES_MAX) {
-		rk_arena_reset(&k->api.arena);
-		k->conn = NULL;
-		k->api.node = n->spare;
-		n->spare = k;
-		n->spares++;
-	} else {
-		rk_arena_free(&k->api.arena);
-		rk_mem_put(k);
-	}
+	rk_arena_reset(&k->api.arena);
+	k->conn = NULL;
+	k->api.node = n->spare;
+	n->spare = k;
+	n->spares++;
+	keep_spares(n, (uint32_t)rk_min(SPARES_MIN + SPARES_EACH * (int64_t)n->connections, SPARES_MAX));
 }
 
 /* Writes the size, the head and the body; false: the arena had no room for it. */
@@ -798,7 +807,8 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	n->requests++;
 	k->conn = c;
 	k->frame = frame;
-	k->len = k->api.frame_bytes = len;
+	k->len = len;
+	k->api.frame = (struct rk_frame){ .bytes = frame, .len = len };
 	k->api.prescan = conn->frame_verified ? (void *)((char *)frame + core_prescan_pos(len)) : NULL;
 	k->timing.arrived_ms = now_ms;
 	rk_budget_add(&n->env->budget, len);
@@ -921,11 +931,5 @@ void
 node_serve_free(struct node *n)
 {
 	rk_mem_put(n->marker_senders.at);
-	while (n->spare != NULL) {
-		struct node_call *k = n->spare;
-		n->spare = k->api.node;
-		rk_arena_free(&k->api.arena);
-		rk_mem_put(k);
-	}
-	n->spares = 0;
+	keep_spares(n, 0);
 }

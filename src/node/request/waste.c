@@ -38,7 +38,7 @@ node_waste(struct node *n, void *frame, uint32_t len)
 {
 	if (len < LONG_BYTES || frame == NULL || n->ended) {
 		rk_budget_add(&n->env->budget, -(int64_t)len);
-		rk_mem_put(frame);
+		rk_frame_free(n->env, frame, len);
 		return;
 	}
 	struct waste *x = rk_new(struct waste);

@@ -91,9 +91,12 @@ take_on(void *arg, enum rk_err err)
 	(void)err;
 	rk_assert(s->turning);
 	s->turning = false;
-	if (s->kept.frame == NULL || s->node->stopping || s->node->failed)
+	if (s->kept.frame.bytes == NULL || s->node->stopping || s->node->failed)
 		return;
-	if (core_source_more(s->core, s->rest)) {
+	s->node->env->frame = &s->kept.frame;
+	bool more = core_source_more(s->core, s->rest);
+	s->node->env->frame = NULL;
+	if (more) {
 		turn_later(s);
 		return;
 	}
@@ -114,6 +117,16 @@ end_wait(struct source *s, const char *outcome)
 	s->reported_ms = 0;
 }
 
+/* True: a part of the response is left for later. */
+static bool
+take_fetched(struct source *s, enum rk_err err, const struct kp_fetch_res *res)
+{
+	s->node->env->frame = err == RK_OK ? &s->node->told->frame : NULL;
+	bool more = core_source_fetched(s->core, err, res);
+	s->node->env->frame = NULL;
+	return more;
+}
+
 static void
 answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 {
@@ -130,7 +143,7 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 		end_wait(s, "has resumed");
 	if (a->key != KP_FETCH) {
 		core_source_listed(s->core, err, res);
-	} else if (core_source_fetched(s->core, err, res)) {
+	} else if (take_fetched(s, err, res)) {
 		node_answer_keep(s->node, &s->kept);
 		s->rest = res;
 		turn_later(s);

@@ -1,5 +1,5 @@
-"""Busy partitions, which are written with O_DIRECT, lose no acknowledged record: in crashes, on hung, failing and full
-disks, with large sectors, and where the node falls back to the page cache.
+"""Partitions with write buffers, and busy ones, which are written with O_DIRECT, lose no acknowledged record: in crashes, on
+hung, failing and full disks, with large sectors, and where the node falls back to the page cache.
 
 Every case asserts through the node's metric which write path it took, and reads back each acknowledged record.
 """
@@ -204,6 +204,20 @@ def test_damaged_batches(new_case):
     case.intact("after them")
 
 
+@pytest.mark.parametrize("threads", ["0", "2"])
+def test_quiet_partitions(new_case, threads):
+    """Their directory is busy, so workers write them, several appends at a time."""
+    case = new_case(f"40 quiet partitions, {threads} network threads")
+    os.environ["ROOKERY_THREADS"] = threads
+    case.boot(case.mount(), 40)
+    for how in "kill -9", "a power cut":
+        load = case.load((301, 2003), in_flight=1, pause=0.005, consume=True)
+        assert until(lambda: metric(HTTP, "rookery_host_buffered_written_bytes_total") > 2 * MIB, 60), "no worker writes"
+        case.check("none is written directly", direct_bytes(HTTP) == 0 and not load.errors(), load.errors())
+        case.crash(how, load)
+    case.intact("after kill -9 and a power cut")
+
+
 # --- the page cache instead
 
 def fallback(case, fs, settings=""):
@@ -234,8 +248,8 @@ def test_fallback(new_case, file_system):
     fallback(new_case(file_system), file_system)
 
 
-def test_pool_below_one_slab(new_case):
-    fallback(new_case("a pool smaller than one slab"), "ext4", "rookery.write.buffer.bytes=100000")
+def test_no_pool(new_case):
+    fallback(new_case("a pool that is too small"), "ext4", "rookery.write.buffer.bytes=100000")
 
 
 # --- bad disks
@@ -384,30 +398,22 @@ def test_many_partitions(new_case):
         case.intact(f"in {ledger.topic}", ledger)
 
 
-@pytest.mark.parametrize("fs", ["ext4", pytest.param("xfs", marks=pytest.mark.long)], indirect=True)
-def test_given_back(new_case, fs):
-    case = new_case(f"{fs}, the load ends")
-    case.boot(case.mount(fs))
+def test_given_back(new_case):
+    case = new_case("the load ends")
+    case.boot(case.mount())
     load = case.load(SMALL)
     case.goes_direct()
-    case.check("space is reserved under load", until(lambda: case.excess() > 16 * MIB), case.excess())
     used, resident = (metric(HTTP, x) for x in ("rookery_memory_used_bytes", "process_resident_memory_bytes"))
     load.stop()
-    case.check("the buffers count toward the memory budget", used >= 2 * MIB, used)
-    case.check("idle partitions reserve no space", until(lambda: case.excess() < MIB, 30), case.excess())
+    case.check("the buffers count toward the memory budget", used >= MIB / 2, used)
     case.check("an idle node holds no buffers", until(lambda: metric(HTTP, "rookery_memory_used_bytes") < MIB, 30)
                and metric(HTTP, "process_resident_memory_bytes") < resident - MIB)
-    load = case.load(SMALL)
-    case.goes_direct(2 * MIB)
-    load.stop()
-    case.crash("kill -9")
-    case.check("the start after kill -9 frees reserved space", until(lambda: case.excess() < MIB, 10), case.excess())
     case.intact("afterwards")
 
 
 @pytest.mark.parametrize("fs", [pytest.param("ext4", marks=pytest.mark.long), "xfs"], indirect=True)
 def test_rolled(new_case, fs):
-    """XFS allocates ahead of appends to the page cache, and stops trimming that in a file that has had a fallocate."""
+    """XFS allocates ahead of appends to the page cache."""
     case = new_case(f"{fs}, a segment leaves the direct path")
     case.boot(case.mount(fs), 1, configs=[("segment.bytes", str(48 * MIB))])
     load = case.load(MIXED)

@@ -69,6 +69,7 @@ static const struct key {
 	{ "follower.replication.throttled.rate", BROKER, "200000 " FOREVER },
 	{ "num.replica.fetchers", BROKER, "1 2" },
 	{ "num.network.threads", BROKER, "2 3" },
+	{ "num.io.threads", BROKER, "8 10" },
 	{ "num.recovery.threads.per.data.dir", BROKER, "1 2" },
 	{ "background.threads", BROKER, "10 12" },
 	{ "cordoned.log.dirs", BROKER, "_" },

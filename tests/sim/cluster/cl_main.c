@@ -157,9 +157,7 @@ cl_build(struct cl *cl)
 	st_deletions_at_once = seed % 3 == 0 ? 1 : ST_DELETIONS_AT_ONCE;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->buffers = sim_buffers_of(seed);
-	cl->buffers.block = page_cache_only ? 0 : cl->buffers.block;
-	if (cl_soak) /* Hundreds of recycled slabs of all ages would look like a leak. In production, a tail keeps four. */
-		cl->buffers.limits.keep = (uint32_t)rk_min(cl->buffers.limits.keep, 4 * cl->buffers.limits.slab);
+	cl->buffers.pool_bytes = page_cache_only ? 0 : cl->buffers.pool_bytes;
 	core_tail_limits = &cl->buffers.limits;
 	sim_resume_limits_of(page_cache_only ? 0 : seed);
 	cl->nodes = cl->plan.combined ? cl->plan.brokers : cl->plan.controllers + cl->plan.brokers;

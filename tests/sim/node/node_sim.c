@@ -804,7 +804,8 @@ build(struct rig *g, uint64_t seed)
 	buffers = sim_buffers_of(seed);
 	core_tail_limits = &buffers.limits;
 	sim_resume_limits_of(page_cache_only ? 0 : seed);
-	g->w.direct_block = page_cache_only ? 0 : buffers.block;
+	buffers.pool_bytes = page_cache_only ? 0 : buffers.pool_bytes;
+	sim_buffers_apply(&g->w, &buffers);
 	configure(g);
 	format(g);
 }

@@ -1,5 +1,5 @@
-/* direct.c - see direct.h. It also asserts what the real kernel needs: aligned writes into reserved space, and buffers
- * that do not change during a write. */
+/* direct.c - see direct.h. It also asserts what the real kernel needs: one write at a time at the end of the
+ * file, from buffers that do not change meanwhile. */
 #include "tests/sim/world/direct.h"
 #include "base/mem.h"
 #include "tests/sim/world/world.h"
@@ -10,10 +10,10 @@ struct sim_write {
 	rk_done *done;
 	void *arg;
 	enum rk_err err;
-	bool slow;
+	bool slow, direct;
 	uint64_t pos, hash;
 	uint32_t count, len, written;
-	struct rk_str span[RK_DIRECT_SPANS];
+	struct rk_str span[];
 };
 
 static struct sim_world *
@@ -22,17 +22,10 @@ world_of(struct rk_file *f)
 	return rk_of(f->env, struct sim_world, env);
 }
 
-static uint32_t
+static bool
 begin(struct rk_file *f)
 {
-	return world_of(f)->direct_block;
-}
-
-static bool
-reserve(struct rk_file *f, uint64_t pos, uint64_t len)
-{
-	rk_assert(sim_file_of(f)->writing == NULL);
-	return sim_inode_reserve(world_of(f)->disk, sim_file_of(f)->inode, pos + len);
+	return !sim_chance(&world_of(f)->random, world_of(f)->direct_trouble);
 }
 
 static uint64_t
@@ -66,7 +59,7 @@ complete(struct sim_write *w)
 {
 	rk_assert(hash_of(w) == w->hash);
 	write_to(w, w->len);
-	w->world->direct_writes += w->err == RK_OK;
+	w->world->direct_writes += w->err == RK_OK && w->direct;
 	w->file->writing = NULL;
 	w->file = NULL;
 	return w->err;
@@ -90,21 +83,20 @@ on_due(void *arg, bool lost)
 }
 
 static void
-submit(struct rk_file *f, uint64_t pos, const struct rk_str *span, uint32_t count, rk_done *done, void *arg)
+submit(struct rk_file *f, uint64_t pos, const struct rk_str *span, uint32_t count, bool direct, rk_done *done,
+    void *arg)
 {
 	struct sim_world *world = world_of(f);
 	struct sim *sim = world->sim;
-	struct sim_write *w = rk_new(struct sim_write);
+	struct sim_write *w = rk_mem_get(sizeof *w + count * sizeof *span);
 
 	*w = (struct sim_write){ .world = world, .file = sim_file_of(f), .done = done, .arg = arg, .pos = pos,
-		.count = count };
-	rk_assert(w->file->writing == NULL && !world->over && pos % world->direct_block == 0);
+		.direct = direct, .count = count };
+	rk_assert(w->file->writing == NULL && !world->over && pos <= sim_inode_size(w->file->inode));
 	for (uint32_t i = 0; i < count; i++) {
-		rk_assert(((uintptr_t)span[i].at | (uint32_t)span[i].len) % world->direct_block == 0);
 		w->span[i] = span[i];
 		w->len += (uint32_t)span[i].len;
 	}
-	rk_assert(pos == sim_inode_size(w->file->inode) && pos + w->len <= sim_inode_reserved(w->file->inode));
 	w->hash = hash_of(w);
 	w->slow = sim_chance(&world->random, world->direct_trouble);
 	w->file->writing = w;
@@ -129,7 +121,6 @@ wait_for_write(struct rk_file *f, bool patient)
 	return complete(w);
 }
 
-/* A process that is killed releases nothing. */
 static void
 end(struct rk_file *f)
 {
@@ -138,13 +129,10 @@ end(struct rk_file *f)
 	if (file->writing != NULL)
 		file->writing->file = NULL;
 	file->writing = NULL;
-	if (!world_of(f)->over)
-		(void)sim_inode_reserve(world_of(f)->disk, file->inode, 0);
 }
 
 const struct rk_direct sim_direct_calls = {
 	.begin = begin,
-	.reserve = reserve,
 	.submit = submit,
 	.wait = wait_for_write,
 	.end = end,
@@ -154,15 +142,22 @@ struct sim_buffers
 sim_buffers_of(uint64_t seed)
 {
 	struct sim dice = { .rng = rk_hash(&seed, sizeof seed, 0xb0ff) };
-	uint32_t block = 16U << 2 * sim_below(&dice, 4), size = block << sim_below(&dice, 3);
-	struct sim_buffers b = { .block = sim_below(&dice, 4) == 0 ? 0 : block, .limits.buffer = size };
+	uint32_t block = 16U << 2 * sim_below(&dice, 4);
+	struct sim_buffers b = { .limits.block = block };
 
-	b.pool_bytes = (int64_t)size << (2 + 2 * sim_below(&dice, 6));
-	b.limits.slab = size << sim_below(&dice, 3);
+	b.limits.copied = 16U << 2 * sim_below(&dice, 3);
 	b.limits.batch = block << sim_below(&dice, 3);
-	b.limits.keep = (uint32_t)sim_below(&dice, 200 * (int64_t)size);
-	b.limits.reserve = 2048U << sim_below(&dice, 5);
-	b.limits.busy = (uint32_t)sim_below(&dice, 2) * 200;
+	b.pool_bytes = sim_below(&dice, 4) == 0 ? 0 : rk_max(2 * b.limits.batch, 1024 << 2 * sim_below(&dice, 4));
+	b.limits.keep = (uint32_t)sim_below(&dice, 200 * (int64_t)block);
+	b.limits.busy = (uint32_t)sim_below(&dice, 3) * 40;
 	b.limits.period_ms = 5 << 2 * sim_below(&dice, 4);
+	b.job_files = (uint32_t)sim_below(&dice, 4);
 	return b;
+}
+
+void
+sim_buffers_apply(struct sim_world *w, const struct sim_buffers *b)
+{
+	w->env.job_files = b->job_files;
+	w->keep_us = SIM_DISK_US / 2;
 }

@@ -18,7 +18,6 @@ struct sim_inode {
 	struct page *page;
 	uint32_t pages, cap;
 	uint64_t size, safe_size, resized; /* resized: stamp of the last change of size, 0: durable */
-	uint64_t reserved;       /* it has disk space up to here */
 	uint32_t refs;           /* names in both tables, journal entries, open files */
 	uint64_t written;        /* the end of all writes: a write behind it is an append */
 	uint64_t version;        /* see sim_inode_version */
@@ -206,44 +205,23 @@ sim_inode_read_device(struct sim_disk *d, struct sim_inode *i, uint64_t pos, voi
 	return err;
 }
 
-static uint64_t
-allocated(const struct sim_inode *i)
-{
-	return i->size > i->reserved ? i->size : i->reserved;
-}
-
 int64_t
 sim_disk_used(const struct sim_disk *d)
 {
 	int64_t used = 0;
 
 	for (uint32_t i = 0; i < d->now.count; i++)
-		used += (int64_t)allocated(d->now.at[i].inode);
+		used += (int64_t)d->now.at[i].inode->size;
 	return used;
 }
 
 static bool
 full(struct sim_disk *d, const struct sim_inode *i, uint64_t end)
 {
-	if (end <= allocated(i))
+	if (end <= i->size)
 		return strikes(d, d->faults.enospc_cow, NULL, i);
 	return strikes(d, d->faults.enospc, NULL, i)
-	    || (d->faults.space_bytes > 0 && sim_disk_used(d) + (int64_t)(end - allocated(i)) > d->faults.space_bytes);
-}
-
-bool
-sim_inode_reserve(struct sim_disk *d, struct sim_inode *i, uint64_t len)
-{
-	if (len > 0 && full(d, i, len))
-		return false;
-	i->reserved = len;
-	return true;
-}
-
-uint64_t
-sim_inode_reserved(const struct sim_inode *i)
-{
-	return i->reserved;
+	    || (d->faults.space_bytes > 0 && sim_disk_used(d) + (int64_t)(end - i->size) > d->faults.space_bytes);
 }
 
 static void
@@ -307,7 +285,6 @@ sim_inode_resize(struct sim_disk *d, struct sim_inode *i, uint64_t len)
 	if (len != i->size)
 		i->resized = stamp;
 	i->size = len;
-	i->reserved = 0;
 	return RK_OK;
 }
 

@@ -88,10 +88,6 @@ rk_must_use enum rk_err sim_inode_read_device(struct sim_disk *, struct sim_inod
 rk_must_use enum rk_err sim_inode_write(struct sim_disk *, struct sim_inode *, uint64_t pos, const void *,
     uint32_t len);
 rk_must_use enum rk_err sim_inode_resize(struct sim_disk *, struct sim_inode *, uint64_t len);
-/* Takes disk space up to len without changing the size: writes there do not fail for lack of it, except on a
- * copy-on-write file system. 0 releases it, as a resize does. False: the disk is full. */
-bool sim_inode_reserve(struct sim_disk *, struct sim_inode *, uint64_t len);
-uint64_t sim_inode_reserved(const struct sim_inode *);
 /* A sync in two steps: what is dirty at begin is durable when end says RK_OK. Of a folder: its names, wherever it is by
  * then. */
 uint64_t sim_sync_begin(struct sim_disk *, struct sim_inode *);

@@ -240,11 +240,45 @@ file_sync(struct rk_file *file, rk_done *done, void *arg)
 	sync_after(file, RK_OK, done, arg);
 }
 
+/* A durable write that its worker has not begun. */
+struct keep {
+	struct rk_file *file;
+	uint64_t pos;
+	const void *from;
+	uint32_t len;
+	rk_job *fill;
+	rk_done *done;
+	void *arg;
+};
+
 static void
-file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_done *done, void *arg)
+begin_keep(void *arg, bool lost)
 {
+	struct keep *k = arg;
+
+	if (!lost && sim_world_later(of(k->file->env), begin_keep, k))
+		return;
+	if (!lost && k->fill != NULL)
+		k->fill(k->arg);
+	if (!lost)
+		sync_after(k->file, file_write(k->file, k->pos, k->from, k->len), k->done, k->arg);
+	file_drop(k->file);
+	rk_mem_put(k);
+}
+
+static void
+file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_job *fill, rk_done *done, void *arg)
+{
+	struct sim_world *w = of(file->env);
+	struct keep *k = rk_new(struct keep);
+
 	rk_assert(sim_file_of(file)->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
-	sync_after(file, file_write(file, pos, from, len), done, arg);
+	*k = (struct keep){ file, pos, from, len, fill, done, arg };
+	file_hold(file);
+	if (w->keep_us > 0 && sim_chance(&w->random, 500000))
+		sim_at(w->sim, w->sim->now_us + sim_below(&w->random, w->keep_us), &w->life, begin_keep, k);
+	else
+		begin_keep(k, false);
 }
 
 static enum rk_err

@@ -41,7 +41,7 @@ struct sim_world {
 	int32_t drift_ppm;              /* both run so much too fast */
 	int64_t disk_us, work_us, net_us; /* at most so long takes a sync, a job, a message */
 	int64_t asleep_us;              /* stopped (SIGSTOP) until then: time goes on, nothing runs */
-	struct sim_hang {               /* syncs and direct writes that begin before until_us complete no earlier */
+	struct sim_hang {               /* syncs and the writes of tails that begin before until_us complete no earlier */
 		int64_t until_us;
 		const char *dir;        /* of files below this folder; NULL: of none */
 		bool metadata;          /* of the metadata log */
@@ -49,8 +49,8 @@ struct sim_world {
 	const char *real;               /* a real folder: made folders below it are made for real too (LMDB) */
 	char boot[16];                  /* the boot of this machine, by name */
 	bool no_folders;       /* none can be opened: who wants to sync one waits (rk_dir_sync) */
-	uint32_t direct_block;          /* alignment of direct writes (direct.h); 0: they are not supported */
-	uint32_t direct_trouble;        /* in a million: one is refused; one is too slow to wait for */
+	int64_t keep_us;                /* half of the journal's writes wait up to so long for their worker */
+	uint32_t direct_trouble;        /* in a million writes of direct.h: one is refused; one is too slow to wait for */
 	int64_t stuck_until_us;         /* when the last such write on a slow disk ends, which can be long after that fault */
 	uint64_t direct_writes;         /* that have succeeded */
 	int64_t wake_us, armed_us;      /* what the node wants; the earliest event there is for it */
@@ -88,7 +88,7 @@ struct sim_file {
 	struct sim_inode *inode;
 	enum rk_open how;
 	uint32_t refs;
-	struct sim_write *writing; /* the direct write in progress; NULL: none */
+	struct sim_write *writing; /* the write of its tail in progress; NULL: none */
 };
 static inline struct sim_file *
 sim_file_of(struct rk_file *f)
