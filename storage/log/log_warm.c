@@ -80,9 +80,9 @@ st_log_cool(struct st_log *l)
 		return false;
 	if (!h->settled || h->epochs_dirty)
 		st_log_sync_files(l);
-	if (!h->settled || l->synced != l->end || h->epochs_dirty)
+	if (!h->settled || l->synced != l->end || h->epochs_dirty || l->sync != NULL)
 		return false;
-	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
+	rk_assert(l->compact == NULL && l->copies == NULL);
 	st_resume_settled(l);
 	st_account_record(l);
 	l->bytes = st_log_bytes(l);

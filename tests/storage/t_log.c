@@ -1107,6 +1107,11 @@ START_TEST(a_log_cools_and_warms)
 	uint32_t syncs = x.w.syncs;
 	ck_assert(st_log_cool(x.log)); /* nothing was written since */
 	ck_assert_uint_eq(x.w.syncs, syncs);
+	ck_assert_int_eq(st_log_warm(x.log), RK_OK);
+	x.log->hot->epochs_dirty = true; /* a full disk has put the file off, or the load has found it outdated */
+	ck_assert(!st_log_cool(x.log));
+	ck_assert_uint_gt(posix_pump(&x.w), 0);
+	ck_assert(st_log_cool(x.log));
 	fill(1, 1);
 	ck_assert_int_eq(st_log_end(x.log), 1020);
 }
