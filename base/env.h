@@ -110,7 +110,7 @@ struct rk_world {
 	/* The path of the file follows a rename of it or of its folder. */
 	enum rk_err (*file_rename)(struct rk_file *, const char *to);
 
-	/* For jobs (work below): a pinned file keeps its descriptor, and one job at a time may read and write it. Answers as
+	/* For jobs (work below): a pinned file keeps its descriptor, and jobs may read it, or one may write it. Answers as
 	 * file_open; unpin as often. The two for jobs say nothing: their caller does, back in the loop. */
 	enum rk_err (*file_pin)(struct rk_file *);
 	void (*file_unpin)(struct rk_file *);
@@ -285,7 +285,7 @@ enum rk_err rk_file_reserve(struct rk_file *, uint64_t len);
 void rk_file_sync(struct rk_file *, rk_done *, void *arg);
 void rk_file_sync_jointly(struct rk_file *, bool background, rk_done *, void *arg);
 enum rk_err rk_file_sync_wait(struct rk_file *);
-enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a write of its tail is slow */
+enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT and RK_NO_SPACE, for its tail */
 /* Calls fn, as a job, for each of the count arguments of that size, in any order or at the same time. Waits. */
 void rk_work_wait(struct rk_env *, rk_job *fn, void *args, size_t size, uint32_t count);
 /* As rk_file_sync_wait for each file, in any order or at the same time. The files have no tails. */

@@ -52,7 +52,7 @@ struct rk_tail {
 		uint64_t end;
 		enum rk_sync_group group;
 	} sync;
-	rk_tail_ended *ended; /* NULL: abandoned */
+	const struct rk_tail_owner *owner; /* NULL: abandoned */
 	void *arg;
 };
 
@@ -222,29 +222,32 @@ start_sync(struct rk_tail *t)
 	rk_done *done = t->sync.done;
 
 	t->sync.done = NULL;
-	/* A direct write leaves no data for a joint sync to write first. */
-	rk_file_sync_written(t->file, t->direct ? RK_SYNC_ALONE : t->sync.group, done, t->sync.arg);
+	rk_file_sync_written(t->file, t->sync.group, done, t->sync.arg);
 }
 
 /* Even after an error the page cache gets the bytes if it can, because durable ones among them are still served. */
 static enum rk_err
 finish(struct rk_tail *t, bool patient)
 {
-	rk_tail_ended *ended = t->ended;
+	const struct rk_tail_owner *owner = t->owner;
 	void *arg = t->arg;
 
 	rk_assert(!is_writing(t));
 	enum rk_err err = write_rest(t);
+	if (err == RK_NO_SPACE && owner != NULL) {
+		owner->full(arg);
+		err = write_rest(t);
+	}
 	err = t->err != RK_OK ? t->err : err;
-	if (err == RK_NO_SPACE && !patient && ended != NULL) {
+	if (err == RK_NO_SPACE && !patient && owner != NULL) {
 		enlist(t, DISK_FULL);
 		return err;
 	}
 	if (t->sync.done != NULL)
 		start_sync(t);
 	free_tail(t);
-	if (ended != NULL)
-		ended(arg, err);
+	if (owner != NULL)
+		owner->ended(arg, err);
 	return err == RK_OK ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -277,7 +280,7 @@ start_write(struct rk_tail *t, bool all)
 	if (direct && (!all || end < t->end) && end - end % limits->block > pos)
 		end -= end % limits->block;
 	for (const struct extent *x = extent_at(t, pos); pos < end && count < RK_WRITE_SPANS; x++) {
-		span[count] = span_at(t, x, pos, end);
+		span[count] = span_at(t, x, pos, direct ? end : t->end);
 		pos += (uint32_t)span[count++].len;
 	}
 	take_up_to(t, pos);
@@ -305,14 +308,15 @@ on_written(void *arg, enum rk_err err)
 /* --- a file's tail */
 
 bool
-rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t pos, bool direct, rk_tail_ended *ended, void *arg)
+rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t pos, bool direct, const struct rk_tail_owner *owner,
+    void *arg)
 {
 	rk_assert(f->tail == NULL && f->env == p->env);
 	if (is_nearly_full(p) || !f->env->world->direct->begin(f))
 		return false;
 	struct rk_tail *t = f->tail = rk_new(struct rk_tail);
 	*t = (struct rk_tail){ .pool = p, .file = f, .start = pos, .written = pos, .taken = pos, .end = pos, .direct = direct,
-		.ended = ended, .arg = arg };
+		.owner = owner, .arg = arg };
 	rk_file_hold(f);
 	rk_list_init(&t->in_pool);
 	enlist(t, WRITTEN);
@@ -363,7 +367,7 @@ rk_tail_retire(struct rk_tail *t)
 void
 rk_tail_abandon(struct rk_tail *t)
 {
-	t->ended = NULL;
+	t->owner = NULL;
 	t->retiring = true;
 	if (!is_writing(t))
 		(void)finish(t, false);
@@ -500,8 +504,9 @@ due_ms(const struct rk_tail_pool *p, enum state state)
 int64_t
 rk_tail_pool_flush(struct rk_tail_pool *p)
 {
+	if (p == NULL)
+		return INT64_MAX;
 	int64_t now_ms = rk_now(p->env), most = is_nearly_full(p) ? 0 : p->bytes / 4;
-
 	if (p->waiting_bytes > most || now_ms >= due_ms(p, WAITING))
 		while (oldest(p, WAITING) != NULL && (p->waiting_bytes > most - most / SHARES
 		    || now_ms + p->limits.period_ms / SHARES >= due_ms(p, WAITING)))

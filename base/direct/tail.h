@@ -58,15 +58,19 @@ int64_t rk_tail_pool_bytes(const struct rk_tail_pool *); /* its size */
 /* How far from the end of a directly written file a reader is served from memory. */
 uint32_t rk_tail_pool_window(const struct rk_tail_pool *);
 /* Starts the writes that are due, and ends idle tails. Returns when to be called again at the latest. Call it after
- * each event loop iteration. */
+ * each event loop iteration. The pool may be NULL. */
 int64_t rk_tail_pool_flush(struct rk_tail_pool *);
 
-/* Called once when the tail has ended, possibly inside a call for the file. After an error the file may lack appended
- * bytes, and the result of a sync means nothing. */
-typedef void rk_tail_ended(void *arg, enum rk_err);
+/* Both may be called inside a call for the file. */
+struct rk_tail_owner {
+	void (*full)(void *arg); /* a write has found no space, and is repeated after this call */
+	/* After an error the file may lack appended bytes, and the result of a sync means nothing. */
+	void (*ended)(void *arg, enum rk_err);
+};
 
 /* Gives the file a tail, whose bytes begin at pos. It ends by itself when it holds nothing. False: not now. */
-bool rk_tail_begin(struct rk_tail_pool *, struct rk_file *, uint64_t pos, bool direct, rk_tail_ended *, void *arg);
+bool rk_tail_begin(struct rk_tail_pool *, struct rk_file *, uint64_t pos, bool direct, const struct rk_tail_owner *,
+    void *arg);
 /* Appends at pos, the end of the file. Bytes within env->frame are not copied, and must not change any more. False:
  * nothing was appended, because the pool is full, half of it waits for this file, or the tail is ending. */
 rk_must_use bool rk_tail_append(struct rk_tail *, uint64_t pos, const void *, uint32_t len);

@@ -22,7 +22,7 @@ core_buffers_open(struct core *c)
 void
 core_buffers_flush(struct core *c)
 {
-	int64_t due_ms = c->env->tails == NULL ? INT64_MAX : rk_tail_pool_flush(c->env->tails);
+	int64_t due_ms = rk_tail_pool_flush(c->env->tails);
 
 	if (due_ms < c->buffers_timer.at_ms)
 		rk_timer_set(c->timers, &c->buffers_timer, due_ms);

@@ -297,7 +297,6 @@ host_open(const struct host_options *o)
 	w->opt = *o;
 	host_process_setup(&w->opt);
 	w->wake_ms = w->tick_ms = w->path_ms = INT64_MAX;
-	w->trim_at_bytes = TRIM_EVERY;
 	w->files.max = w->opt.files_max;
 	w->env.job_files = w->files.max / 4;
 	rk_list_init(&w->files.warm);
@@ -424,7 +423,9 @@ set_tick(struct host_world *w, int64_t at_ms)
 static int64_t
 trim_due_ms(const struct host_world *w)
 {
-	return w->bytes_in + w->bytes_out >= w->trim_at_bytes ? w->trimmed_ms + TRIM_MS : INT64_MAX;
+	bool due = w->bytes_in + w->bytes_out - w->trimmed_at >= TRIM_EVERY || (w->trimmed_with_tails && w->files.tails == 0);
+
+	return due ? w->trimmed_ms + TRIM_MS : INT64_MAX;
 }
 
 /* Gives freed memory back after a burst: what lies between blocks in use would stay otherwise. Under load, those pages
@@ -434,7 +435,8 @@ trim(struct host_world *w)
 {
 	if (w->now_ms < trim_due_ms(w))
 		return;
-	w->trim_at_bytes = w->bytes_in + w->bytes_out + (w->files.tails > 0 ? 0 : TRIM_EVERY); /* tails free theirs later */
+	w->trimmed_at = w->bytes_in + w->bytes_out;
+	w->trimmed_with_tails = w->files.tails > 0;
 	w->trimmed_ms = w->now_ms;
 	malloc_trim(256 * 1024);
 }

@@ -388,6 +388,7 @@ struct host_crew { /* crew.c */
 	uint32_t pins;        /* of files in their answers */
 	uint64_t lent_ever;
 	struct host_frees *frees; /* frames that a worker is to free; NULL: none */
+	uint32_t freeing;         /* such batches that workers have */
 	struct rk_rate busy;  /* their processor time, for the metrics */
 	bool forced;
 	bool keeps; /* forced, and busy connections stay lent */
@@ -467,7 +468,8 @@ struct host_world {
 	struct host_http_limit *http_limit; /* NULL: nothing serves HTTP */
 	struct host_porter *porter; /* whose world this is; NULL: the core's */
 	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, buffered_bytes, direct_bytes;
-	uint64_t trim_at_bytes; /* the heap is trimmed when so many have been received and sent */
+	uint64_t trimmed_at; /* the bytes received and sent when the heap was last trimmed */
+	bool trimmed_with_tails;
 	int64_t trimmed_ms;
 	struct rk_list coalescing; /* net/coalesce.h */
 	uint8_t *scratch; /* HOST_SCRATCH bytes, for one receive or one gathered write */

@@ -61,6 +61,12 @@ zone_pos(const struct st_ring *r, uint32_t zone)
 	return ST_ZONES_AT + (uint64_t)zone * zone_bytes_of(r->dir);
 }
 
+bool
+st_ring_hold_reserve(struct st_ring *r)
+{
+	return r->file == NULL || st_replay_reserve_hold(r->dir, zone_pos(r, r->at.zones));
+}
+
 uint64_t
 st_ring_capacity(const struct st_ring *r)
 {

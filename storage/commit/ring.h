@@ -81,6 +81,7 @@ bool st_ring_continue(struct st_ring *, const struct st_ring_position *);
 void st_ring_open(struct st_ring *, rk_done *done, void *arg);
 void st_ring_free(struct st_ring *); /* no write is in progress. A closed ring may be opened anew */
 
+bool st_ring_hold_reserve(struct st_ring *); /* again, after it was released. False: there is no room */
 uint64_t st_ring_capacity(const struct st_ring *); /* in bytes; 0: the ring is not in use */
 uint32_t st_ring_payload_max(const struct st_ring *);
 /* Whether the next frame can take so many more bytes. An empty frame moves to another zone if it must. */

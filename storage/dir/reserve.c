@@ -6,7 +6,8 @@
  * records, or they would have that room at once. As soon as there is space again the file is made anew.
  *
  * A directory with a journal holds back the journal's size as well, in a second file. After a power cut the journal's
- * records must be written into their segments, and another program may have taken the space that they had. */
+ * records must be written into their segments, and another program may have taken the space that they had.
+ * Write buffers whose records find the disk full get that space too (log_tail.c). */
 #include "storage/dir/reserve.h"
 #include "storage/log/log_in.h"
 
@@ -51,12 +52,20 @@ st_reserve_open(struct st_dir *d)
 	(void)st_dir_refill(d);
 }
 
+/* The caller needs the space at once, and a worker would free the blocks of a file that is only removed. */
 static bool
 release(struct st_dir *d, const char *name)
 {
 	char path[PATH_MAX];
+	struct rk_file *f;
 
-	return path_of(d, name, path) && rk_path_remove(d->env, path) == RK_OK;
+	if (!path_of(d, name, path))
+		return false;
+	if (rk_file_open(d->env, path, RK_OPEN_WRITE, &f) == RK_OK) {
+		(void)!rk_file_truncate(f, 0);
+		rk_file_drop(f);
+	}
+	return rk_path_remove(d->env, path) == RK_OK;
 }
 
 /* A file that got only a part of its blocks is removed again. */

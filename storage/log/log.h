@@ -96,7 +96,7 @@ struct st_appended {
 };
 /* Appends whole, checked batches (kp_batch_check has passed) as the leader: sets base offsets and the
  * leader epoch in the bytes, rolls segments, feeds indexes, the leader epochs and the producer table.
- * The caller has asked st_producers_check first. One write to the page cache per segment touched.
+ * The caller has asked st_producers_check first. At most one write for each segment.
  * RK_NO_SPACE, RK_KAFKA_STORAGE_ERROR: nothing was appended (a partial write is cut off again; when
  * even that fails the log is broken). now_ms is monotonic (segment age, flush.ms). */
 rk_must_use enum rk_err st_log_append(struct st_log *, uint8_t *batches, uint32_t len, int32_t leader_epoch,

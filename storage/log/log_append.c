@@ -330,17 +330,12 @@ st_log_leap(struct st_log *l, int64_t offset)
 int64_t
 st_log_written_ms(struct st_log *l)
 {
-	struct rk_env *e = st_log_env(l);
-	char path[PATH_MAX];
-
 	if (st_log_warm(l) != RK_OK)
 		return -1;
 	const struct st_segment *s = st_log_active(l);
 	while (s > l->hot->seg && s->bytes == 0)
 		s--;
-	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
-		return -1;
-	int64_t ms = e->world->path_changed_ms(e, path);
+	int64_t ms = st_segment_modified_ms(l, s);
 	return ms == INT64_MAX ? -1 : ms;
 }
 

@@ -118,6 +118,8 @@ struct st_dir {
 		int64_t period_end_ms;   /* appends are counted until then */
 		uint64_t bytes, appends;
 		int64_t busy_until_ms;   /* tails may begin until then */
+		int64_t full_until_ms;   /* appends are refused until then */
+		bool took_reserve;       /* the journal's, which is not back yet */
 	} buffers;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_bytes;          /* its greatest size */

@@ -5,6 +5,7 @@
  * the log itself is busy, and no reader lags behind the buffers or has gone silent. */
 #include "storage/log/log_in.h"
 #include "base/direct/tail.h"
+#include "base/logging/rare.h"
 
 enum { AFTER_EARLY_ACK = 10, AFTER_LAG = 300, AFTER_LAST_CONSUMER = 3600 }; /* in the pool's periods */
 /* A directory is busy with as many bytes as BUSY_LOGS busy logs, or with BUSY_APPENDS appends in a period. */
@@ -31,6 +32,21 @@ has_room(struct st_dir *d)
 	    && space.free_bytes / SPARE_POOLS >= rk_tail_pool_bytes(d->env->tails);
 }
 
+/* Another program has taken the space, or a quota has. The journal's reserve is for exactly these records, so no others
+ * are accepted until all buffers have had their turn. */
+static void
+on_full(void *arg)
+{
+	struct st_log *l = arg;
+	struct st_buffers_dir *b = &l->dir->buffers;
+
+	RK_RARE("journal: buffered records find the disk full");
+	b->busy_until_ms = 0;
+	b->full_until_ms = after_periods(l, 2);
+	b->took_reserve |= st_replay_reserve_release(l->dir);
+	st_dir_refused(l->dir);
+}
+
 static void
 count_append(struct st_log *l, uint32_t len)
 {
@@ -42,7 +58,9 @@ count_append(struct st_log *l, uint32_t len)
 		return;
 	b->period_end_ms = after_periods(l, 1);
 	b->bytes = b->appends = 0;
-	b->busy_until_ms = busy && has_room(l->dir) ? b->period_end_ms : 0;
+	if (b->took_reserve && l->dir->journal != NULL)
+		b->took_reserve = !st_ring_hold_reserve(&l->dir->journal->ring);
+	b->busy_until_ms = busy && !b->took_reserve && has_room(l->dir) ? b->period_end_ms : 0;
 }
 
 /* --- direct writes */
@@ -116,7 +134,8 @@ static bool
 wants_direct(struct st_log *l, uint32_t len)
 {
 	sample_fan_out(l, len);
-	bool wants = is_busy(l, len) && rk_now(st_log_env(l)) >= l->hot->tail.lags_until_ms && !is_awaited(l);
+	bool wants = is_busy(l, len) && rk_now(st_log_env(l)) >= l->hot->tail.lags_until_ms && !is_awaited(l)
+	    && !l->entry->preallocated; /* a batch that ends at a block and goes on in zeros would look damaged */
 
 	l->hot->tail.unread_bytes += len;
 	return wants;
@@ -137,6 +156,8 @@ ended(void *arg, enum rk_err err)
 		st_log_break(l, "buffered records could not be written", err);
 }
 
+static const struct rk_tail_owner owner = { on_full, ended };
+
 bool
 st_tail_may_begin(const struct st_log *l)
 {
@@ -155,11 +176,13 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 	rk_assert(s->log != NULL);
 	if (pool == NULL)
 		return RK_NOT_FOUND;
+	if (rk_now(st_log_env(l)) < l->dir->buffers.full_until_ms)
+		return RK_NO_SPACE;
 	count_append(l, len);
 	bool direct = wants_direct(l, len), wanted = st_tail_may_begin(l);
 	if (s->log->tail != NULL && (!wanted || direct != l->hot->tail.direct))
 		rk_tail_retire(s->log->tail);
-	if (s->log->tail == NULL && wanted && rk_tail_begin(pool, s->log, s->bytes, direct, ended, l))
+	if (s->log->tail == NULL && wanted && rk_tail_begin(pool, s->log, s->bytes, direct, &owner, l))
 		l->hot->tail.direct = direct;
 	if (s->log->tail != NULL && !l->rules->cached && rk_tail_append(s->log->tail, s->bytes, batches, len))
 		return RK_OK;

@@ -113,7 +113,7 @@ have_opened(struct st_search *k, const struct st_opened *o)
 	enum rk_err err = rk_file_pin(o->file);
 
 	if (err != RK_OK)
-		return err == RK_REQUEST_TIMED_OUT ? RK_KAFKA_STORAGE_ERROR : err;
+		return err == RK_REQUEST_TIMED_OUT || err == RK_NO_SPACE ? RK_KAFKA_STORAGE_ERROR : err;
 	rk_file_hold(o->file);
 	k->look = *o;
 	k->opened = false;

@@ -329,16 +329,15 @@ st_segment_times(struct st_log *l, struct st_segment *s)
 	return RK_OK;
 }
 
-/* -1: unknown. */
-static int64_t
-modified_ms(struct st_log *l, const struct st_segment *s)
+int64_t
+st_segment_modified_ms(struct st_log *l, const struct st_segment *s)
 {
 	struct rk_env *e = st_log_env(l);
 	char path[PATH_MAX];
 
 	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ST_FILE_SEGMENT, path))
 		return -1;
-	return e->world->path_changed_ms(e, path);
+	return s->log != NULL && s->log->tail != NULL ? rk_wall(e) : e->world->path_changed_ms(e, path);
 }
 
 /* An unreadable batch contradicts nothing, and must not stop retention. */
@@ -382,7 +381,7 @@ st_segment_confirm_times(struct st_log *l, struct st_segment *s)
 
 	if (err != RK_OK || s->ms_confirmed || s->bytes == 0)
 		return err;
-	int64_t modified = modified_ms(l, s);
+	int64_t modified = st_segment_modified_ms(l, s);
 	if ((modified < 0 || modified - MODIFIED_SLACK_MS > s->max_ms)
 	    && (err = st_segment_check_time(l, s, s->max_last, s->max_ms)) == RK_OK)
 		err = check_last_time(l, s);
@@ -399,7 +398,7 @@ st_segment_written_ms(struct st_log *l, struct st_segment *s)
 {
 	if (st_segment_times(l, s) != RK_OK)
 		return INT64_MAX;
-	int64_t ms = s->max_ms >= 0 ? s->max_ms : modified_ms(l, s);
+	int64_t ms = s->max_ms >= 0 ? s->max_ms : st_segment_modified_ms(l, s);
 	return ms < 0 ? INT64_MAX : ms;
 }
 

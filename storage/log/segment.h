@@ -57,6 +57,8 @@ rk_must_use enum rk_err st_segment_times(struct st_log *, struct st_segment *);
 rk_must_use enum rk_err st_segment_confirm_times(struct st_log *, struct st_segment *);
 /* Rebuilds the indexes if the batch of that offset is later than ms. Returns RK_OK in either case. */
 rk_must_use enum rk_err st_segment_check_time(struct st_log *, struct st_segment *, int64_t offset, int64_t ms);
+/* As path_changed_ms for its file, which records in write buffers have not changed yet. -1: unknown. */
+int64_t st_segment_modified_ms(struct st_log *, const struct st_segment *);
 /* The time that retention counts from: the largest timestamp, or else the file's modification time. INT64_MAX:
  * unknown. */
 int64_t st_segment_written_ms(struct st_log *, struct st_segment *);

@@ -43,8 +43,7 @@ flush(void *node)
 	(void)node;
 	if (shelf.dir != NULL)
 		shelf_flush();
-	if (shelf.w.env.tails != NULL)
-		(void)rk_tail_pool_flush(shelf.w.env.tails);
+	(void)rk_tail_pool_flush(shelf.w.env.tails);
 }
 
 static void

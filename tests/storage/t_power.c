@@ -163,8 +163,12 @@ truncate_some(void)
 	int64_t to = model[i].base;
 	if (to < st_log_start(lg))
 		return;
-	floor_of = rk_min(floor_of, to);
 	enum rk_err err = st_log_truncate(lg, to);
+	if (err == RK_NO_SPACE && !st_log_broken(lg)) { /* buffered records wait for room */
+		rk_assert(faulty && st_tail_in_use(lg) && st_log_end(lg) == model_end());
+		return;
+	}
+	floor_of = rk_min(floor_of, to);
 	if (err != RK_OK) { /* it is broken, and ends somewhere from there on */
 		rk_assert(faulty && st_log_broken(lg) && st_log_stable(lg) <= to);
 		return;

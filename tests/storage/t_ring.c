@@ -270,15 +270,17 @@ END_TEST
 START_TEST(records_that_read_back_differently_are_synced_and_not_copied)
 {
 	static const char segment[] = "/d/t-0/00000000000000000000.log";
-	uint64_t frames = ring()->at.last;
+	int64_t end = shelf.at[0].end;
 
 	ck_assert_int_eq(shelf_append(0, 100), RK_OK);
 	ck_assert(sim_disk_flip(shelf.disk, segment, 8 * (st_log_active(shelf.at[0].log)->bytes - 9)));
 	sim_disk_faults(shelf.disk)->sync_eio = 1000000; /* as after the failed writeback that lost the page */
 	shelf_rest();
-	ck_assert_uint_eq(ring()->at.last, frames);
 	ck_assert_uint_eq(spy.foreground, 1);
 	ck_assert(st_log_broken(shelf.at[0].log) && !all_durable());
+	sim_disk_faults(shelf.disk)->sync_eio = 0;
+	shelf_die(true);
+	ck_assert(shelf_start() == 0 && shelf.at[0].end == end);
 }
 END_TEST
 

@@ -455,9 +455,29 @@ START_TEST(buffered_records_wait_for_room_on_a_full_disk)
 	pass(3);
 	ck_assert(shelf.at[0].log->synced < shelf.at[0].end && !st_log_broken(shelf.at[0].log));
 	sim_disk_faults(shelf.disk)->space_bytes = 0;
-	pass(1);
+	pass(2);
 	ck_assert(unwritten(0) == 0 && shelf.at[0].log->synced == shelf.at[0].end);
 	produce(0, 1);
+}
+END_TEST
+
+START_TEST(buffered_records_get_the_journals_reserve)
+{
+	static const char reserve[] = SHELF_JOURNAL ST_FILE_RESERVE;
+
+	produce(1, 3);
+	sim_disk_faults(shelf.disk)->space_bytes = sim_disk_used(shelf.disk);
+	while (shelf_append(0, RECORD) == RK_OK)
+		shelf_rest();
+	ck_assert(unwritten(0) == 0 && unwritten(1) > 0 && rk_path_writable(&shelf.w.env, reserve) == RK_NOT_FOUND);
+	ck_assert_int_eq(shelf_append(2, RECORD), RK_NO_SPACE);
+	pass(2);
+	ck_assert_int_eq(unwritten(1), 0);
+	produce(0, 26);
+	ck_assert(tail_of(0) == NULL && rk_path_writable(&shelf.w.env, reserve) == RK_NOT_FOUND);
+	sim_disk_faults(shelf.disk)->space_bytes = 0;
+	produce(0, 26);
+	ck_assert(tail_of(0) != NULL && rk_path_writable(&shelf.w.env, reserve) == RK_OK);
 }
 END_TEST
 
@@ -513,7 +533,7 @@ main(void)
 		a_consumer_that_stops_finds_its_backlog_in_the_page_cache, a_deletion_does_not_wait_for_a_hung_write,
 		the_scrub_sees_buffered_records, a_hung_write_refuses_appends_past_the_limit_and_loses_nothing,
 		buffered_records_wait_for_room_on_a_full_disk, a_disk_that_fills_up_gets_its_last_records_at_once,
-		a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal,
+		a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal, buffered_records_get_the_journals_reserve,
 		after_a_failed_write_the_journal_has_the_acknowledged_records };
 
 	return claims("tail", all, rk_countof(all), begin, shelf_end);

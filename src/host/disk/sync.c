@@ -40,9 +40,10 @@ host_disk_of(const struct host_world *w, const char *path)
 static uint32_t
 disk_threads(const struct host_world *w)
 {
+	const struct conf *c = w->opt.conf;
 	int64_t threads = rk_max(w->pool.threads_max, w->crew.most / 2);
 
-	return (uint32_t)(conf_is_set(w->opt.conf, "num.io.threads") ? rk_min(threads, w->opt.conf->num_io_threads) : threads);
+	return (uint32_t)(c != NULL && conf_is_set(c, "num.io.threads") ? rk_min(threads, c->num_io_threads) : threads);
 }
 
 struct host_pool *

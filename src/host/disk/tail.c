@@ -17,7 +17,7 @@
 #include "src/host/disk/writeback.h"
 
 enum { PATIENCE_MS = 1000 }; /* the core thread waits for a write only until it is this old */
-enum { JOB_BYTES = 512 << 10 };
+enum { JOB_BYTES = 512 << 10, WRITE_COST = 8 << 10 }; /* each write counts as that many bytes more */
 
 enum stage { QUEUED, RUNNING, FINISHED, CANCELLED };
 
@@ -297,7 +297,7 @@ submit(struct rk_file *file, uint64_t pos, const struct rk_str *span, uint32_t c
 	}
 	*(*job)->last = w;
 	(*job)->last = &w->next;
-	if (((*job)->bytes += w->end - pos) >= JOB_BYTES || direct)
+	if (((*job)->bytes += w->end - pos + WRITE_COST) >= JOB_BYTES || direct)
 		start_job(job);
 }
 

@@ -8,6 +8,7 @@
  * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4.
  * With "N,keep", for benchmarks, only idle connections are called back. */
 #include <malloc.h>
+#include <sys/resource.h>
 #include "src/config/config.h"
 #include "src/host/cgroup.h"
 #include "src/host/net/porter.h"
@@ -44,7 +45,10 @@ host_crew_open(struct host_world *w)
 	c->looked_ms = c->reviewed_ms = w->now_ms;
 	c->idle_ms = -1;
 	set_allowed(w);
-	(void)mallopt(M_ARENA_MAX, 2 + (int)c->most); /* the core would wait for the porters' locks */
+	/* The core would wait for the locks of arenas that it shares. But each one takes 64 MiB of address space. */
+	struct rlimit space;
+	bool has_space = getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur == RLIM_INFINITY;
+	(void)mallopt(M_ARENA_MAX, has_space ? 2 + (int)c->most : 2);
 }
 
 /* The one with the least to do; a new one rather than one that has something. NULL: there is none. */
@@ -125,6 +129,7 @@ ping(struct host_world *w, uint32_t i)
 		p->pinged = true;
 		p->waited_ms = 0;
 		host_ring_put(&p->to, (struct host_message){ .what = HOST_PING });
+		host_ring_ring(&p->to); /* the porter that was to wake it may hang */
 	} else if (!p->silent && p->waited_ms >= SILENT_MS) {
 		p->silent = true;
 		rk_say(RK_ERROR, "The thread network-%" PRIu32 " has not responded for %" PRId64 " s. Its %" PRIu32 " connections "

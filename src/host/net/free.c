@@ -4,9 +4,11 @@
 #include "src/host/net/porter.h"
 
 enum { BATCH_FRAMES = 1024, BATCH_BYTES = 1 << 20 };
+enum { BATCHES_MAX = 4 }; /* that workers have. Their memory is outside the budget, and workers may be busy for long */
 
 struct host_frees {
 	struct host_task task;
+	struct host_crew *crew;
 	uint32_t count;
 	uint64_t bytes;
 	void *frame[BATCH_FRAMES];
@@ -26,6 +28,7 @@ static void
 on_freed(void *arg, enum rk_err err)
 {
 	(void)err;
+	((struct host_frees *)arg)->crew->freeing--;
 	free_all(arg);
 	rk_mem_put(arg);
 }
@@ -38,6 +41,8 @@ host_frees_start(struct host_world *w)
 	w->crew.frees = NULL;
 	if (f == NULL)
 		return;
+	f->crew = &w->crew;
+	w->crew.freeing++;
 	f->task = (struct host_task){ .fn = free_all, .done = on_freed, .arg = f };
 	rk_list_init(&f->task.link);
 	host_pool_give(&w->pool, &f->task);
@@ -48,7 +53,7 @@ host_frame_free(struct rk_env *e, void *frame, uint32_t len)
 {
 	struct host_world *w = host_of(e);
 
-	if (w->crew.lent == 0 || w->ending) {
+	if (w->crew.lent == 0 || w->crew.freeing >= BATCHES_MAX || w->ending) {
 		rk_mem_put(frame);
 		return;
 	}
