@@ -30,6 +30,7 @@ struct sim_link { /* one end */
 	bool known;                    /* the node was told of it (ours: knows it from the beginning) */
 	bool accepted;                 /* the other end made the connection */
 	bool open, reading, closing, dead, pumping;
+	bool backlog;                  /* something arrived while the node was stopped, and it has not looked yet */
 	int64_t stuck_us, tried_us;    /* waits since; when connecting began */
 	int64_t heard_us, closed_us;   /* when the last bytes arrived; and the end of the stream, if it is unread */
 	uint64_t fed_hash;             /* of the last frame that the node was given */
@@ -393,8 +394,45 @@ arrive(struct sim_link *l, const struct parcel *p)
 	}
 	l->got_len -= at;
 	memmove(l->got, l->got + at, l->got_len);
-	if (l->w != NULL)
+}
+
+/* Whether the end of the stream waits until the node reads again. Otherwise it acts like a reset. */
+static bool
+stays_half_closed(const struct sim_link *l)
+{
+	return l->accepted && l->known && !l->reading && l->pair % 4 != 0;
+}
+
+static void
+read_backlog(void *arg, bool lost)
+{
+	struct sim_link *l = arg;
+
+	if (!lost && sim_world_later(l->w, read_backlog, l))
+		return;
+	l->backlog = false;
+	if (!lost && !l->dead) {
 		feed_node(l);
+		if (l->closed_us > 0 && !stays_half_closed(l))
+			end_and_drop(l, true, "closed by the other side");
+		sim_world_round(l->w);
+	}
+	let_go(l);
+}
+
+/* The kernel of a stopped node still receives, so it can tell later how long a request has waited. */
+static void
+add_to_backlog(struct sim_link *l, const struct parcel *p)
+{
+	if (p->last)
+		l->closed_us = sim_of(l)->now_us;
+	else
+		arrive(l, p);
+	if (l->backlog)
+		return;
+	l->backlog = true;
+	l->refs++;
+	sim_at(sim_of(l), l->w->asleep_us, &l->w->life, read_backlog, l);
 }
 
 /* The head of l's queue may not pass: when to try again, or the end of patience (0). */
@@ -421,13 +459,20 @@ deliver(struct sim_link *l, struct parcel *p)
 	sim_note(sim_of(l), l->place * 256u + o->place, rk_hash(p->bytes, p->len, p->len));
 	if (l->net != NULL)
 		l->net->pieces++;
+	if (o->backlog || asleep_us(o) > sim_of(l)->now_us) {
+		add_to_backlog(o, p);
+		return;
+	}
 	o->refs++;
-	if (p->last && o->accepted && o->known && !o->reading && o->pair % 4 != 0) /* the others get a reset */
+	if (p->last && stays_half_closed(o)) {
 		o->closed_us = sim_of(l)->now_us;
-	else if (p->last)
+	} else if (p->last) {
 		end_and_drop(o, true, "closed by the other side");
-	else
+	} else {
 		arrive(o, p);
+		if (o->w != NULL)
+			feed_node(o);
+	}
 	round_of(o);
 	let_go(o);
 }
@@ -461,9 +506,10 @@ carry(struct sim_link *l)
 		}
 		return 0;
 	}
-	if (asleep_us(o) > s->now_us)
+	bool receiver_runs = asleep_us(o) <= s->now_us;
+	if (!receiver_runs && o->w == NULL)
 		return asleep_us(o);
-	if (l->net != NULL && hears && sim_chance(s, l->net->reset)) {
+	if (l->net != NULL && hears && receiver_runs && sim_chance(s, l->net->reset)) {
 		snap(l, "connection reset");
 		return 0;
 	}

@@ -12,7 +12,9 @@
  * As on a real host, a node learns that a client has closed a paused connection only when it resumes, or when it asks.
  * A process that ends has its connections closed by its kernel: the other end hears of it if the network lets it.
  * After a power cut nobody says anything; who sends to what is no more is told so when the machine is up again.
- * A process that is stopped (sim_world.asleep_us) still has a kernel: connections are taken, bytes wait. */
+ * A node that is stopped (sim_world.asleep_us) still has a kernel, which takes connections, bytes and closes.
+ * The node reads them when it goes on, and can tell how long they have waited. Bytes for a stopped client stay
+ * under way. */
 #ifndef SIM_NET_H
 #define SIM_NET_H
 #include "base/env.h"

@@ -8,6 +8,7 @@ struct node { /* echoes what it is told, notes what it hears */
 	struct sim_disk *disk;
 	struct rk_arena arena;
 	struct rk_conn *in;       /* the last connection it was given */
+	int64_t frame_age_ms;     /* of the last frame, when it was given */
 	char heard[512];
 };
 
@@ -54,6 +55,7 @@ n_frame(void *node, struct rk_conn *c, void *frame, uint32_t len)
 	snprintf(text, sizeof text, "%.*s", (int)len, (char *)frame);
 	rk_mem_put(frame);
 	note(n, text);
+	n->frame_age_ms = rk_conn_frame_age_ms(c);
 	if (!c->ours)
 		give(n, c, "echo");
 	rk_conn_resume(c);
@@ -263,8 +265,49 @@ START_TEST(a_stopped_process_hears_later_in_order)
 	ck_assert_str_eq(a.heard, "reached reached ");
 	ck_assert_str_eq(b.heard, "opened ");
 	pass(5000);
-	ck_assert_str_eq(b.heard, "opened one tick opened two ");
+	ck_assert_str_eq(b.heard, "opened one two tick opened ");
 	ck_assert_str_eq(a.heard, "reached reached echo echo ");
+}
+END_TEST
+
+START_TEST(a_frame_ages_while_its_receiver_is_stopped)
+{
+	struct rk_conn *c = joined();
+	b.w.asleep_us = sim.now_us + 5000000;
+	pass(2000);
+	give(&a, c, "one");
+	pass(4000);
+	ck_assert_str_eq(b.heard, "opened one ");
+	ck_assert_int_ge(b.frame_age_ms, 2990);
+	ck_assert_int_le(b.frame_age_ms, 3000);
+}
+END_TEST
+
+START_TEST(a_stopped_process_can_tell_that_a_sender_has_left)
+{
+	b.w.asleep_us = sim.now_us + 5000000;
+	struct rk_conn *c = joined();
+	give(&a, c, "one");
+	pass(1000);
+	rk_conn_close(c, true, "timed out");
+	pass(1000);
+	ck_assert_str_eq(b.heard, "");
+	pass(4000);
+	ck_assert_str_eq(b.heard, "opened one gone ");
+	ck_assert_int_eq(b.frame_age_ms, INT64_MAX);
+}
+END_TEST
+
+START_TEST(a_cut_does_not_delay_what_has_reached_a_stopped_process)
+{
+	struct rk_conn *c = joined();
+	b.w.asleep_us = sim.now_us + 5000000;
+	give(&a, c, "one");
+	pass(1000);
+	net.cut[1][2] = true;
+	give(&a, c, "two");
+	pass(5000);
+	ck_assert_str_eq(b.heard, "opened one ");
 }
 END_TEST
 
@@ -345,7 +388,9 @@ main(void)
 	const TTest *const once[] = { two_nodes_speak, where_no_process_lives_it_is_refused_and_where_no_name_is_not,
 		a_killed_process_is_heard_of, a_power_cut_is_not_heard_of, a_machine_without_power_does_not_even_refuse,
 		a_short_cut_delays_and_a_long_one_breaks_the_senders_end, one_direction_may_be_cut,
-		a_stopped_process_hears_later_in_order, a_reset_breaks_both_ends,
+		a_stopped_process_hears_later_in_order, a_frame_ages_while_its_receiver_is_stopped,
+		a_stopped_process_can_tell_that_a_sender_has_left,
+		a_cut_does_not_delay_what_has_reached_a_stopped_process, a_reset_breaks_both_ends,
 		a_stall_holds_one_direction_of_one_connection, an_abandoned_request_arrives_after_its_retry,
 		a_narrow_connection_delays_bytes_by_their_number, clocks_differ_and_timers_keep_to_their_own };
 	Suite *s = suite_create("sim net");
