@@ -70,7 +70,6 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	rk_list_init(&c->feed_sessions_woken);
 	rk_list_init(&c->sources);
 	rk_list_init(&c->sources_due);
-	c->cuts_ms = -1;
 	c->flows.since_ms = rk_now(env);
 	return c;
 }

@@ -132,7 +132,6 @@ struct core {
 	struct rk_list sources, sources_due; /* of core_source */
 	void (*source_due)(void *arg, struct core_source *);
 	void *source_due_arg;
-	int64_t cuts_ms;                /* when this round's first cut of a log began; -1: there was none */
 	bool newly_outdated;            /* see core_take_outdated */
 	struct rk_say_limit epoch_lines;
 	struct rk_say_limit odd_copies; /* of lines about damaged batches that a leader sent */

@@ -4,6 +4,7 @@
 
 struct broker o;
 uint32_t carried, named;
+bool defers;
 int64_t registered_anew;
 static const struct st_meta meta_2 = {
     .version = 1, .node_id = 2, .cluster_id = "abc", .directory_id = {{10}}};
@@ -65,6 +66,7 @@ pair_begin(void)
 	for (int i = 0; i < 2; i++)
 		rk_arena_init(&flight[i].call.arena, 64 << 20);
 	carried = 0;
+	defers = false;
 	for (int32_t id = 1; id <= 3; id++)
 		broker_is(id, false);
 }
@@ -166,11 +168,22 @@ load(struct flight *f)
 	return good;
 }
 
+/* Runs the source's job at once, unless the test runs the timers itself. */
+static void
+take_deferred(struct core_source *s)
+{
+	if (defers || rk_list_empty(&s->deferred))
+		return;
+	rk_timer_stop(s->core->timers, &s->job);
+	s->job.fire(&s->job, rk_now(s->core->env));
+}
+
 static bool
 deliver(struct flight *f)
 {
 	if (f->rest) {
 		f->rest = core_source_more(f->source, &f->res);
+		take_deferred(f->source);
 		return true;
 	}
 	if (!f->done)
@@ -178,6 +191,7 @@ deliver(struct flight *f)
 	f->waits = f->done = false;
 	bool good = load(f);
 	f->rest = core_source_fetched(f->source, good ? RK_OK : RK_NETWORK_EXCEPTION, good ? &f->res : NULL);
+	take_deferred(f->source);
 	return true;
 }
 
@@ -223,6 +237,7 @@ list(struct broker *from, struct core_source *s)
 	ck_assert_int_eq(api_list_offsets(&call, &q, &a), API_NOW);
 	core_source_listed(s, RK_OK, &a);
 	rk_arena_free(&call.arena);
+	take_deferred(s);
 }
 
 void

@@ -30,6 +30,7 @@ void flow(void);
 void both_pass(int64_t ms);
 extern uint32_t carried; /* requests so far */
 extern uint32_t named;   /* partitions in the last fetch request */
+extern bool defers; /* deferred responses wait for the timers */
 extern int64_t registered_anew; /* fetches carry broker epochs that are so much higher */
 /* Reads a log whole, as bytes. */
 struct rk_str all_of(struct core_partition *);

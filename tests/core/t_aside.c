@@ -102,6 +102,7 @@ START_TEST(an_offset_out_of_range_sets_committed_records_aside)
 
 	core_follow_answer(f, &response);
 	core_follow_listed(f, false, RK_OK, 0, RK_STR_NULL);
+	core_follow_take_deferred(f);
 	ck_assert_int_eq(core_end(other("t", 0)), 0);
 	ck_assert_int_eq(records_set_aside(), ALL);
 	ck_assert_int_eq(errors, 1);
@@ -115,6 +116,7 @@ START_TEST(a_mirror_that_diverges_at_the_leaders_start_keeps_nothing)
 
 	core_mirror_set(p->topic, &(struct meta_mirror_topic){ .state = META_MIRROR_MIRRORING });
 	core_follow_answer(p->follow, &response);
+	core_follow_take_deferred(p->follow);
 	ck_assert_int_eq(core_start(p), 15);
 	ck_assert_int_eq(core_end(p), 15);
 	ck_assert_int_eq(records_set_aside(), ALL);

@@ -565,6 +565,108 @@ START_TEST(records_that_nobody_else_had_are_cut_off)
 }
 END_TEST
 
+enum { MANY = 3 };
+
+static int64_t
+slow_disk_ns(struct rk_env *env)
+{
+	static int64_t now_ns;
+
+	(void)env;
+	return now_ns += 10000000;
+}
+
+static void
+carry_some(void)
+{
+	for (int i = 0; i < 20; i++) {
+		carry(&b);
+		settle();
+		other_settle();
+	}
+}
+
+static int64_t
+sum_of_ends(void)
+{
+	int64_t sum = 0;
+
+	for (int32_t i = 0; i < MANY; i++)
+		sum += core_end(part("many", i));
+	return sum;
+}
+
+/* Node 2 leads. In each partition of "many", node 1 must drop its last record, or else skip a deleted one. */
+static void
+defer_many(bool skips)
+{
+	int64_t low;
+
+	topic_of("many", 2, MANY, both, 2);
+	partition_is(1, 0, 2, both, 2, true);
+	for (int32_t i = 0; i < MANY; i++)
+		put(part("many", i), batch_of(1, b.w.wall_ms));
+	flow();
+	both_pass(600);
+	for (int32_t i = 0; i < MANY; i++) {
+		if (!skips)
+			put(part("many", i), batch_of(1, b.w.wall_ms));
+		partition_is(2, i, 2, skips ? only_2 : both, skips ? 1 : 2, true);
+		if (!skips)
+			continue;
+		put(other("many", i), batch_of(1, b.w.wall_ms));
+		other_settle();
+		ck_assert_int_eq(core_delete_records(other("many", i), 2, &low), RK_OK);
+	}
+	defers = true;
+	put(other("t", 0), batch_of(1, b.w.wall_ms)); /* ends the fetch that waits */
+	carry_some();
+	ck_assert_int_eq(rk_list_count(&part("t", 0)->follow->source->deferred), MANY);
+}
+
+static void
+rewinds_take_turns(bool skips)
+{
+	static struct rk_world slow;
+
+	defer_many(skips);
+	slow = *b.w.env.world;
+	slow.now_ns = slow_disk_ns;
+	b.w.env.world = &slow;
+	b.timers.env = &b.w.env;
+	for (int32_t done = 1; done <= MANY; done++) {
+		int64_t before = sum_of_ends();
+		put(other("t", 0), batch_of(1, b.w.wall_ms));
+		carry_some();
+		ck_assert_int_eq(other("t", 0)->high, 1 + done);
+		rk_timers_run(&b.timers, ++b.w.now_ms);
+		ck_assert_int_eq(sum_of_ends(), before + (skips ? 1 : -1));
+		ck_assert(done == MANY || part("t", 0)->follow->source->syncing == 0);
+	}
+}
+
+START_TEST(truncations_take_turns_with_the_fetches_of_other_partitions)
+{
+	rewinds_take_turns(false);
+}
+END_TEST
+
+START_TEST(so_do_skips_to_the_leaders_start)
+{
+	rewinds_take_turns(true);
+}
+END_TEST
+
+START_TEST(a_new_leader_epoch_discards_a_deferred_truncation)
+{
+	defer_many(false);
+	partition_is(2, 0, 1, both, 2, true);
+	partition_is(2, 1, 2, only_2, 1, true);
+	rk_timers_run(&b.timers, ++b.w.now_ms);
+	ck_assert(core_end(part("many", 0)) == 2 && core_end(part("many", 1)) == 2 && core_end(part("many", 2)) == 1);
+}
+END_TEST
+
 /* Node 2 leads for a while, and nobody hears of what it takes: a batch of so many records, and one of more when that is
  * not 0. */
 static void
@@ -1269,6 +1371,8 @@ main(void)
 	    a_new_leader_goes_on_where_the_old_one_was, a_gap_right_after_a_takeover_is_no_broken_sequence,
 	    records_that_nobody_else_had_are_cut_off, a_divergent_batch_goes_if_its_epoch_is_listed_too_late,
 	    a_divergent_batch_goes_if_its_epoch_is_not_listed,
+	    truncations_take_turns_with_the_fetches_of_other_partitions, so_do_skips_to_the_leaders_start,
+	    a_new_leader_epoch_discards_a_deferred_truncation,
 	    epochs_that_only_one_side_knows_are_walked_back,
 	    later_epochs_alone_are_cut_off_though_the_leader_has_as_many,
 	    who_cut_its_log_hears_the_high_watermark_although_it_does_not_move,

@@ -216,7 +216,7 @@ date_of(void *changed_ms, enum core_probe what, int64_t offset)
 	(void)offset;
 	if (what == CORE_RETENTION_SINCE)
 		return *(int64_t *)changed_ms;
-	return what == CORE_BUSY ? 0 : b.w.wall_ms;
+	return b.w.wall_ms;
 }
 
 /* The follower's last record is from now, and the controller has dated a change of delete.retention.ms so. */
@@ -395,6 +395,8 @@ end_after_gap_in_transaction(bool with_marker)
 		resend(p);
 		core_follow_answer(p->follow, &response);
 	}
+	if (p->follow->state == CORE_DEFERRED)
+		core_follow_take_deferred(p->follow);
 	return core_end(p);
 }
 

@@ -8,8 +8,6 @@
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
 
-enum { CUTS_MS = 50 };
-
 static enum rk_err
 epoch_end(void *log, int32_t asked, int32_t *epoch, int64_t *end)
 {
@@ -55,13 +53,9 @@ probe(void *arg, enum core_probe what, int64_t offset)
 	case CORE_WRITTEN_DATE:
 		return st_log_written_ms(p->log);
 	case CORE_RETENTION_SINCE:
-		return meta_delete_retention_since_ms(c->image);
-	case CORE_BUSY:
 		break;
 	}
-	if (c->cuts_ms < 0)
-		c->cuts_ms = rk_now(c->env);
-	return rk_now(c->env) - c->cuts_ms > CUTS_MS;
+	return meta_delete_retention_since_ms(c->image);
 }
 
 struct core_decision

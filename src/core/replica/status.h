@@ -78,7 +78,6 @@ enum core_probe {
 	CORE_LAST_TIMESTAMP,   /* of the last segment */
 	CORE_WRITTEN_DATE,     /* of its file; -1: unknown */
 	CORE_RETENTION_SINCE,  /* meta_delete_retention_since_ms */
-	CORE_BUSY,             /* replicas have waited long enough for the disk in this iteration of the event loop */
 };
 
 struct core_facts {
@@ -166,7 +165,7 @@ struct core_event {
 		CORE_ON_SERVED,         /* offset: the base of the first batch, or -1; leader_start, high, batches */
 		CORE_ON_PROGRESS,       /* the response is taken in. offset: the log's previous end; high, cleaned */
 		CORE_ON_LISTED_END,     /* offset, or err if ListOffsets is not authorized */
-		CORE_ON_LISTED_START,   /* offset, producers */
+		CORE_ON_LISTED_START,   /* offset */
 		CORE_ON_PRODUCERS,      /* they were imported: err */
 		/* Any change of the log */
 		CORE_ON_REWIND,         /* it is about to begin: rewind; epoch: what a rebuilt log has for the last record */
@@ -178,7 +177,7 @@ struct core_event {
 	enum rk_err err;
 	enum core_health health;
 	bool fresh;         /* the leader epoch is new */
-	bool in_isr, in_elr, rejoins, producers;
+	bool in_isr, in_elr, rejoins;
 	bool reported_lost; /* the metadata has the replica in the LOST directory, or has no directories */
 	const struct core_rewind *rewind;
 	union {

@@ -22,7 +22,7 @@ typedef struct core_decision decision;
 typedef const struct core_facts facts;
 typedef const struct core_event event;
 
-enum { BUSY_MS = 20, RETRY_MS = 200, PATIENCE_MS = 60000, PAUSE_MAX_MS = CORE_HOLD_MS / 2, DOUBLINGS_MAX = 16 };
+enum { RETRY_MS = 200, PATIENCE_MS = 60000, PAUSE_MAX_MS = CORE_HOLD_MS / 2, DOUBLINGS_MAX = 16 };
 
 static int64_t
 probe(facts *x, enum core_probe what, int64_t offset)
@@ -296,7 +296,7 @@ on_gap(struct core_copy *c, facts *x, event *e)
 	 * lost records can stay in the ELR, so the wait is limited. */
 	if (c->wait_until_ms == 0)
 		c->wait_until_ms = x->now_ms + PATIENCE_MS;
-	if (((x->electable || x->awaits_clocks) && x->now_ms < c->wait_until_ms) || probe(x, CORE_BUSY, 0))
+	if ((x->electable || x->awaits_clocks) && x->now_ms < c->wait_until_ms)
 		return wait_for(RETRY_MS);
 	return rewind_to(x, CORE_RECOPY, rk_max(e->leader_start, 0), 0);
 }
@@ -447,8 +447,6 @@ on_diverged(facts *x, event *e)
 static decision
 on_objection(struct core_status *s, facts *x, event *e)
 {
-	if (e->kind == CORE_ON_DIVERGED && probe(x, CORE_BUSY, 0))
-		return wait_for(BUSY_MS);
 	if (x->log.start < x->log.end) {
 		int32_t last = (int32_t)probe(x, CORE_LAST_EPOCH, 0);
 		decision d = on_epoch_needed(s, x, last > x->leader_epoch && last < INT32_MAX ? last + 1 : 0);
@@ -487,7 +485,7 @@ on_listed_end(const struct core_status *s, struct core_following *f, facts *x, e
 	if (e->offset >= x->log.end || lacks_end(s, f, x) || tail_is_doubtful(f, x)
 	    || (is_epochless(x) && start_is_doubtful(s, f, x)))
 		return (decision){ .action = CORE_ASK_START, .offset = e->offset };
-	return probe(x, CORE_BUSY, 0) ? wait_for(BUSY_MS) : rewind_to(x, CORE_TRUNCATE, e->offset, 0);
+	return rewind_to(x, CORE_TRUNCATE, e->offset, 0);
 }
 
 static decision
@@ -496,8 +494,6 @@ on_listed_start(const struct core_status *s, struct core_following *f, facts *x,
 	bool skips = e->offset > x->log.end || (e->offset == x->log.end && tail_is_doubtful(f, x));
 	bool goes_back = e->offset < x->log.end && start_is_doubtful(s, f, x);
 
-	if ((skips || goes_back || e->producers) && probe(x, CORE_BUSY, 0))
-		return wait_for(BUSY_MS);
 	if (skips) {
 		RK_RARE("follower: the leader had deleted the next record");
 		return rewind_to(x, CORE_SKIP_AHEAD, e->offset, CORE_VERIFIES_START | CORE_VERIFIES_TAIL);

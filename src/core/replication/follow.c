@@ -14,6 +14,12 @@
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16 };
 
+struct core_deferred {
+	struct core_event event;
+	int32_t producers_len;
+	char producers[];
+};
+
 static enum core_action handle(struct core_follow *, struct core_event);
 
 /* --- states */
@@ -23,6 +29,8 @@ leave_state(struct core_follow *f)
 	struct core_source *s = f->source;
 
 	rk_list_del(&f->due);
+	rk_mem_put(f->deferred);
+	f->deferred = NULL;
 	rk_assert(f->state != CORE_FOLLOWS || s->following > 0);
 	s->following -= f->state == CORE_FOLLOWS;
 }
@@ -63,6 +71,24 @@ ask(struct core_follow *f)
 	core_source_due(f->source);
 }
 
+/* To the state machine, this is a response that arrives late. A new leader epoch or another log discards it. */
+static void
+defer(struct core_follow *f, struct core_event e, struct rk_str producers)
+{
+	struct core_source *s = f->source;
+	int32_t len = rk_max(producers.len, 0);
+
+	leave_state(f);
+	core_source_forget(s, f);
+	f->state = CORE_DEFERRED;
+	f->deferred = rk_mem_get(sizeof *f->deferred + (size_t)len);
+	*f->deferred = (struct core_deferred){ e, len };
+	if (len > 0)
+		memcpy(f->deferred->producers, producers.at, (size_t)len);
+	rk_list_add(&s->deferred, &f->due);
+	rk_timer_set(s->core->timers, &s->job, rk_now(s->core->env));
+}
+
 /* Out of its source, or from source to source. */
 static void
 detach(struct core_follow *f)
@@ -101,7 +127,8 @@ want_stable(struct core_follow *f)
 	f->sync_to = st_log_end(p->log);
 }
 
-/* The leader hears of a start that is on stable storage: whoever deleted the records waits for that. */
+/* The leader hears of a start that is on stable storage: whoever deleted the records waits for that. The source does
+ * not wait while deferred partitions follow, because each of them could extend the wait. */
 static void
 want_kept(struct core_follow *f)
 {
@@ -111,7 +138,7 @@ want_kept(struct core_follow *f)
 	if (log == NULL || st_log_start_kept(log) == st_log_start(log) || f->keeps)
 		return;
 	st_log_keep_start(log);
-	f->keeps = st_log_start_waits(log);
+	f->keeps = st_log_start_waits(log) && rk_list_empty(&f->source->deferred);
 	f->source->syncing += f->keeps;
 }
 
@@ -239,7 +266,7 @@ release_former_log(struct core_partition *p)
 }
 
 /* Applies the event and carries the decision out. Returns CORE_PROCEED, CORE_REWIND after one that has succeeded, or
- * another action if the partition is paused or has a request to send. */
+ * another action if the partition is paused, is deferred or has a request to send. */
 static enum core_action
 handle(struct core_follow *f, struct core_event e)
 {
@@ -248,6 +275,10 @@ handle(struct core_follow *f, struct core_event e)
 
 	switch (d.action) {
 	case CORE_REWIND:
+		if (f->state != CORE_DEFERRED) {
+			defer(f, e, RK_STR_NULL);
+			return CORE_WAIT;
+		}
 		if (d.reports_loss)
 			st_pledge_break(core_of(p)->dir[p->dir], "an eligible replica lacks records of its leader");
 		f->leader_stable = 0;
@@ -268,7 +299,7 @@ handle(struct core_follow *f, struct core_event e)
 		release_former_log(p);
 		break;
 	case CORE_FETCH_AGAIN:
-		core_source_name(f->source, f);
+		core_follow_start(f);
 		break;
 	case CORE_ASK_END:
 		ask(f);
@@ -294,20 +325,43 @@ core_follow_may_fetch(struct core_follow *f)
 	return handle(f, (struct core_event){ .kind = CORE_ON_FETCH_DUE }) == CORE_PROCEED;
 }
 
-static void
-take_objection(struct core_follow *f, enum core_event_kind kind, const struct kp_fetch_res_responses_partitions *o)
+void
+core_follow_take_deferred(struct core_follow *f)
 {
 	struct core_partition *p = f->partition;
+	struct core_deferred *d = f->deferred;
 	int64_t end = core_end(p);
 	int32_t last_epoch = p->log == NULL ? -1 : st_log_checked_epoch(p->log);
 
-	if (handle(f, (struct core_event){ .kind = kind, .sent_epoch = f->told_last_epoch, .epoch = o->diverging_epoch.epoch,
-	        .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset }) != CORE_REWIND)
-		return;
-	if (core_end(p) == end && st_log_last_epoch(p->log) == last_epoch)
-		core_follow_pause(f, RK_UNKNOWN_SERVER_ERROR); /* the next fetch would get the same response */
+	rk_assert(f->state == CORE_DEFERRED && f->told_epoch == p->leader_epoch);
+	rk_list_del(&f->due);
+	f->deferred = NULL;
+	enum core_action action = handle(f, d->event);
+	if (d->event.kind == CORE_ON_DIVERGED && action == CORE_REWIND) {
+		if (core_end(p) == end && st_log_last_epoch(p->log) == last_epoch)
+			core_follow_pause(f, RK_UNKNOWN_SERVER_ERROR); /* the next fetch would get the same response */
+	} else if (action == CORE_PROCEED || action == CORE_REWIND) {
+		struct rk_str producers = { d->producers, d->producers_len };
+		enum rk_err err = p->log == NULL ? RK_OK : st_log_import_producers(p->log, producers);
+		if (d->event.kind != CORE_ON_LISTED_START
+		    || handle(f, (struct core_event){ .kind = CORE_ON_PRODUCERS, .err = err }) == CORE_PROCEED)
+			f->tries = 0;
+	}
+	if (f->source != NULL && f->state == CORE_DEFERRED)
+		core_follow_start(f);
+	rk_mem_put(d);
+}
+
+static void
+take_objection(struct core_follow *f, enum core_event_kind kind, const struct kp_fetch_res_responses_partitions *o)
+{
+	struct core_event e = { .kind = kind, .sent_epoch = f->told_last_epoch, .epoch = o->diverging_epoch.epoch,
+		.offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset };
+
+	if (kind == CORE_ON_DIVERGED) /* even the decision may have to load the log */
+		defer(f, e, RK_STR_NULL);
 	else
-		core_source_name(f->source, f);
+		(void)handle(f, e);
 }
 
 static void
@@ -341,17 +395,10 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 		core_follow_pause(f, err == RK_OK ? RK_FENCED_LEADER_EPOCH : err);
 		return;
 	}
-	if (start && f->leader_end < 0)
-		return; /* it came to ask only after the ends were */
-	enum core_action action = handle(f, (struct core_event){ .kind = start ? CORE_ON_LISTED_START : CORE_ON_LISTED_END,
-	    .offset = offset, .producers = producers.len > 0 });
-	if (action != CORE_PROCEED && action != CORE_REWIND)
-		return;
-	err = p->log == NULL ? RK_OK : st_log_import_producers(p->log, producers);
-	if (start && handle(f, (struct core_event){ .kind = CORE_ON_PRODUCERS, .err = err }) != CORE_PROCEED)
-		return;
-	f->tries = 0;
-	core_follow_start(f);
+	if (!start)
+		(void)handle(f, (struct core_event){ .kind = CORE_ON_LISTED_END, .offset = offset });
+	else if (f->leader_end >= 0) /* otherwise it came to ask only after the ends were */
+		defer(f, (struct core_event){ .kind = CORE_ON_LISTED_START, .offset = offset }, producers);
 }
 
 /* --- appending */
@@ -451,7 +498,7 @@ describe(struct core_follow *f, const uint8_t *batches, int32_t *len)
 	return d;
 }
 
-/* Copies the records; false: the follow has gone to another state, or its log was restarted. */
+/* Copies the records; false: the follow has gone to another state. */
 static bool
 copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 {
@@ -465,8 +512,6 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 	    .offset = len >= KP_BATCH_HEAD ? kp_batch_base(at) : -1, .leader_start = o->log_start_offset,
 	    .batches = describe(f, at, &n) });
 
-	if (action == CORE_REWIND)
-		core_source_name(f->source, f);
 	if (action != CORE_PROCEED)
 		return false;
 	if (why == RK_CORRUPT_MESSAGE)
@@ -601,7 +646,6 @@ void
 core_follow_flush(struct core *c)
 {
 	rk_assert(c->magic == CORE_MAGIC);
-	c->cuts_ms = -1;
 	while (!rk_list_empty(&c->sources_due)) {
 		struct core_source *s = rk_of(c->sources_due.next, struct core_source, due);
 		rk_list_del(&s->due);
@@ -615,6 +659,7 @@ core_follow_stop(struct core *c)
 {
 	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s)) {
 		rk_timer_stop(c->timers, &s->timer);
+		rk_timer_stop(c->timers, &s->job);
 		rk_list_del(&s->due);
 	}
 }

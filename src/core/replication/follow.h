@@ -8,7 +8,8 @@
  * A fetch's offset tells the leader what this node keeps: so with write.caching=false the next fetch is not sent before
  * everything that the last one brought is on stable storage. One round of syncs, over all logs, serves it.
  *
- * replica/step.c decides what a response means for the log.
+ * replica/step.c decides what a response means for the log. A truncation or a restart of a log waits for the disk, so
+ * the partition leaves the session and is deferred to a job of the scheduler, while the others keep fetching.
  * An error sets only its partition aside, for a time that doubles up to replica.fetch.backoff.ms.
  */
 #ifndef CORE_FOLLOW_H
@@ -25,7 +26,8 @@ struct core_follow {
 	struct core_partition *partition;
 	struct core_source *source; /* NULL: there is no leader to follow, or its log is broken */
 	struct rk_list all;         /* in the source's order */
-	struct rk_list due;         /* in the source's changed, paused or asking, or a ring of its own */
+	struct rk_list due;         /* in the source's changed, paused, asking or deferred, or a ring of its own */
+	struct core_deferred *deferred; /* in that state: the leader's response */
 	struct core_following status;
 	int64_t resume_ms;
 	int64_t sync_to;            /* the source waits until so much is on stable storage; -1: it does not */
@@ -36,7 +38,7 @@ struct core_follow {
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
 	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
-	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;
+	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS, CORE_DEFERRED } state;
 	uint8_t tries;
 	bool in_session;
 	bool electable;             /* in the ISR or the ELR of the latest partition record */
@@ -49,7 +51,7 @@ struct core_source {
 	struct core *core;
 	int32_t broker;      /* the leader */
 	uint32_t share;
-	struct rk_list all, changed, paused, asking, forgotten;
+	struct rk_list all, changed, paused, asking, deferred, forgotten;
 	uint32_t count, following, syncing; /* follows; those in state CORE_FOLLOWS; those that wait for the disk */
 	int32_t session_id, session_epoch;
 	bool busy;           /* a request is under way, or its answer is not all taken in */
@@ -58,6 +60,7 @@ struct core_source {
 	bool fixed_size;     /* the operator has set replica.fetch.max.bytes */
 	bool listed;         /* the leader's ends are known, its starts are asked for next */
 	struct rk_timer timer; /* resumes the paused */
+	struct rk_timer job;   /* takes in the deferred */
 	uint64_t fetches;    /* that were answered, since made_ms */
 	int64_t made_ms, fetched_ms; /* fetched_ms: the latest of them */
 	struct rk_rate rate; /* of them */

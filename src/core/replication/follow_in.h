@@ -20,4 +20,5 @@ void core_follow_pause(struct core_follow *, enum rk_err); /* fetching again lat
 bool core_follow_may_fetch(struct core_follow *); /* with its log open. False: it is paused, or asks for offsets */
 void core_follow_answer(struct core_follow *, const struct kp_fetch_res_responses_partitions *);
 void core_follow_listed(struct core_follow *, bool start, enum rk_err, int64_t offset, struct rk_str producers);
+void core_follow_take_deferred(struct core_follow *); /* it leaves that state */
 #endif

@@ -33,6 +33,21 @@ resume(struct rk_timer *timer, int64_t now_ms)
 		rk_timer_set(s->core->timers, &s->timer, next);
 }
 
+static void
+take_deferred(struct rk_timer *job, int64_t now_ms)
+{
+	struct core_source *s = rk_of(job, struct core_source, job);
+	struct rk_slice slice = { 0 };
+
+	while (!s->core->stopping && !rk_list_empty(&s->deferred)) {
+		core_follow_take_deferred(rk_of(s->deferred.next, struct core_follow, due));
+		if (!rk_slice_more(s->core->timers, &slice, RK_WORK_REPLICATION)) {
+			rk_timer_set(s->core->timers, job, now_ms);
+			return;
+		}
+	}
+}
+
 void
 core_source_due(struct core_source *s)
 {
@@ -59,11 +74,13 @@ core_source_get(struct core *c, int32_t broker, uint32_t share)
 	s->fixed_size = conf_is_set(c->conf, "replica.fetch.max.bytes");
 	s->made_ms = rk_now(c->env);
 	s->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = resume};
+	s->job = (struct rk_timer){.at_ms = INT64_MAX, .fire = take_deferred, .work = RK_WORK_REPLICATION};
 	rk_list_init(&s->due);
 	rk_list_init(&s->all);
 	rk_list_init(&s->changed);
 	rk_list_init(&s->paused);
 	rk_list_init(&s->asking);
+	rk_list_init(&s->deferred);
 	rk_list_init(&s->forgotten);
 	rk_list_add(&c->sources, &s->link);
 	return s;
@@ -93,6 +110,7 @@ core_source_free(struct core_source *s)
 	rk_assert(s->count == 0 && s->syncing == 0);
 	drop_forgotten(s);
 	rk_timer_stop(s->core->timers, &s->timer);
+	rk_timer_stop(s->core->timers, &s->job);
 	rk_list_del(&s->due);
 	rk_list_del(&s->link);
 	rk_mem_put(s);
@@ -295,10 +313,10 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 	if (s->whole)
 		drop_forgotten(s); /* a new session knows nothing of them */
 	name_forgotten(s, a, q);
-	/* A partition that asks, or whose pause ends, waits for this fetch. */
+	/* A partition that asks or is deferred, or whose pause ends, waits for this fetch. */
 	int64_t due_ms = !rk_list_empty(&s->asking) ? 0 : rk_list_empty(&s->paused) ? INT64_MAX : s->timer.at_ms;
 	q->max_wait_ms = (int32_t)rk_min(f->replica_fetch_wait_max_ms, rk_max(due_ms - rk_now(s->core->env), 0));
-	if (!rk_list_empty(&s->changed))
+	if (!rk_list_empty(&s->changed) || !rk_list_empty(&s->deferred))
 		q->max_wait_ms = 0;
 	q->rack_id = rk_lit("");
 	rk_assert(s->busy && q->session_epoch >= 0);
@@ -342,7 +360,7 @@ core_source_more(struct core_source *s, const struct kp_fetch_res *res)
 				continue;
 			if (written > 0 && written + o->records.len > core_early_bytes)
 				return true;
-			/* A partition may need its log created or truncated. The clock is not read for a single one. */
+			/* A partition may need its log created. The clock is not read for a single one. */
 			if (taken++ > 0 && !rk_slice_more(s->core->timers, &slice, RK_WORK_REPLICATION))
 				return true;
 			written += rk_max(o->records.len, 0);
