@@ -10,6 +10,7 @@
 #include "storage/log/retired.h"
 
 enum { STATE_MAX = 256 << 20, SNAPSHOT_NAME = 29 };
+enum { RECENT_BYTES = 5 << 20 }; /* holds five batches of the default max.message.bytes */
 
 /* --- epochs */
 /* The epoch may have begun earlier if the log is empty or has a gap here. Compaction changes the header of a batch from
@@ -286,7 +287,7 @@ st_log_replay_batch(struct st_log *l, uint32_t seg, const struct st_scan *scan, 
 	    kp_batch_last(scan->batch) >= txn_from);
 }
 
-/* Replays batches from offset to the segment that begins at end. */
+/* Replays batches from offset to end. */
 static enum rk_err
 replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 {
@@ -307,7 +308,7 @@ replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 		if (err != RK_OK)
 			return err;
 		st_scan_begin(&scan, s, refused ? 0 : pos, refused ? s->base : 0, refused);
-		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK)
+		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK && kp_batch_base(scan.batch) < end)
 			if (kp_batch_last(scan.batch) >= offset)
 				err = st_log_replay_batch(l, i, &scan, &epoch, txn_from);
 		if ((err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) && scan.fault != ST_SOUND)
@@ -390,43 +391,104 @@ st_log_prune_snapshots(struct st_log *l)
 	return err;
 }
 
+/* The offset of the last indexed batch that begins at or before pos, or else the segment's base. */
+static enum rk_err
+offset_at(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t *offset)
+{
+	uint8_t entry[ST_TIMES];
+	enum rk_err err = st_segment_indexed(l, s);
+
+	*offset = s->base;
+	for (uint32_t low = 0, high = st_index_count(&s->offsets); err == RK_OK && low < high;) {
+		uint32_t middle = low + (high - low) / 2;
+		if ((err = st_index_get(&s->offsets, middle, entry)) == RK_OK && rk_get32(entry + 4) <= pos) {
+			*offset = s->base + rk_get32(entry);
+			low = middle + 1;
+		} else {
+			high = middle;
+		}
+	}
+	return err;
+}
+
+/* The offset about RECENT_BYTES before end, or the first segment's base. */
+static enum rk_err
+find_recent(struct st_log *l, int64_t end, int64_t *offset)
+{
+	uint32_t left = RECENT_BYTES, len;
+
+	*offset = l->hot->seg[0].base;
+	for (uint32_t last = st_log_floor(l, end), i = last + 1; i-- > 0;) {
+		struct st_segment *s = &l->hot->seg[i];
+		enum rk_err err = st_segment_open(l, s, false);
+		uint32_t pos = s->bytes;
+		if (err == RK_OK && i == last && end < l->end)
+			err = st_segment_find(l, s, end, &pos, &len);
+		if (err != RK_OK && err != RK_NOT_FOUND)
+			return err;
+		if (pos > left)
+			return offset_at(l, s, pos - left, offset);
+		left -= pos;
+	}
+	return RK_OK;
+}
+
+/* Takes the snapshot at *offset, which has one batch of each producer, and adds the earlier ones from the records just
+ * before it. Only those can still be in flight. If they are the whole log, *offset becomes 0 and the table is empty. */
+static enum rk_err
+complete_snapshot(struct st_log *l, int64_t *offset)
+{
+	struct st_producers *t = l->hot->producers;
+	int64_t from;
+	enum rk_err err = find_recent(l, *offset, &from);
+
+	if (err == RK_OK && from == 0) {
+		*offset = 0;
+		st_producers_clear(t);
+		return RK_OK;
+	}
+	struct st_producers *recent = l->hot->producers = st_producers_new();
+	if (err == RK_OK && from < *offset)
+		err = replay(l, from, *offset, INT64_MAX);
+	l->hot->producers = t;
+	if (err == RK_OK || err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) /* the snapshot does without damaged records */
+		err = read_snapshot(l, *offset);
+	if (err == RK_OK)
+		st_producers_complete(t, recent);
+	st_producers_free(recent);
+	return err;
+}
+
 /* The newest snapshot that can be read; but an older one with all five batches of each producer,
- * and the records behind it, knows more than one that lost its companion. A snapshot below the first segment is never
- * used: the deleted records after it may have ended its transactions and advanced its sequences. */
+ * and the records behind it, knows more than one that lost its companion. Kafka's have none, so the search ends after
+ * a few of those. A snapshot below the first segment is never used: the deleted records after it may have ended its
+ * transactions and advanced its sequences. */
 static enum rk_err
 choose(struct st_log *l, struct offsets *o, int64_t from, int64_t *offset)
 {
 	int64_t base = *offset, newest = -1;
 	enum rk_err err = RK_OK;
 
-	for (uint32_t i = o->count; err == RK_OK && i-- > 0;) {
+	for (uint32_t i = o->count, bare = 0; err == RK_OK && bare <= ST_STRAYS && i-- > 0;) {
 		if (o->at[i] > from || o->at[i] < base)
 			continue;
 		err = read_snapshot(l, o->at[i]);
 		if (err != RK_OK || !st_producers_whole(l->hot->producers))
 			not_kept(l, o->at[i]);
-		if (err == RK_OK) {
+		if (err == RK_OK && st_producers_whole(l->hot->producers) && (newest < 0 || l->hot->ours)) {
 			*offset = o->at[i];
-			newest = rk_max(newest, o->at[i]);
-			if (st_producers_whole(l->hot->producers)) {
-				l->hot->all_known = true;
-				return RK_OK;
-			}
+			l->hot->all_known = true;
+			return RK_OK;
+		}
+		if (err == RK_OK) {
+			*offset = newest = rk_max(newest, o->at[i]);
+			bare += !l->hot->ours;
 		}
 		err = err == RK_CORRUPT_MESSAGE || err == RK_NOT_FOUND ? RK_OK : err;
 	}
-	/* Ours has a whole one at each segment that is stable: with companions, and none of them
-	 * good, hardly anything was, and the log tells it itself. Kafka's has none. */
-	if (err == RK_OK && base == 0
-	    && (l->hot->ours || st_log_bytes_known(l) <= 4 * l->rules->segment_bytes)) {
-		*offset = 0;
-		st_producers_clear(l->hot->producers);
-		newest = -1;
-	} else if (err == RK_OK && newest >= 0) {
-		*offset = newest;
-		err = read_snapshot(l, newest);
-	}
-	l->hot->all_known = newest < 0 && base == 0;
+	if (err == RK_OK && newest >= 0)
+		err = complete_snapshot(l, offset);
+	l->hot->all_known = *offset == 0;
 	rk_assert(*offset >= 0);
 	return err;
 }

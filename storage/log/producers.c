@@ -901,6 +901,19 @@ st_producers_read(struct st_producers *t, struct rk_str kafka, struct rk_str mor
 }
 
 void
+st_producers_complete(struct st_producers *t, const struct st_producers *recent)
+{
+	for (const struct st_producer *r = NULL; (r = walk_all(recent, r)) != NULL;) {
+		struct st_producer *p = find(t, r->id);
+		if (p == NULL || p->epoch != r->epoch || p->count != 1 || r->count <= 1
+		    || p->batch[0].last_offset != r->batch[r->count - 1].last_offset)
+			continue;
+		p->count = r->count;
+		memcpy(p->batch, r->batch, sizeof p->batch);
+	}
+}
+
+void
 st_producers_preload(const struct st_producers *t, int64_t id, int depth)
 {
 	if (depth == 0)

@@ -3,7 +3,7 @@
  *
  * Kafka's snapshot keeps one batch a producer, ours writes that same file (Kafka can read it) and keeps the
  * other four beside it, in <offset>.batches, so that five batches in flight over a crash are each
- * recognised. Without that file (Kafka's directory) the table is as good as Kafka's. */
+ * recognised. Without that file (Kafka's directory) they come from the last records before the snapshot. */
 #ifndef ST_PRODUCERS_H
 #define ST_PRODUCERS_H
 #include "base/env.h"
@@ -85,6 +85,8 @@ void st_producers_write(const struct st_producers *, struct rk_arena *, struct r
 rk_must_use enum rk_err st_producers_read(struct st_producers *, struct rk_str kafka, struct rk_str more);
 /* Whether the last read brought all five batches of each: the companion was there, and this snapshot's. */
 bool st_producers_whole(const struct st_producers *);
+/* Gives each producer the batches that recent has for it, if they end with the same batch. */
+void st_producers_complete(struct st_producers *, const struct st_producers *recent);
 /* For st_logs_preload: the table at depth 0, then the producer's slot, the first producer there, and the second. */
 void st_producers_preload(const struct st_producers *, int64_t id, int depth);
 #endif

@@ -281,6 +281,42 @@ START_TEST(many_wishes_are_one_round)
 }
 END_TEST
 
+static enum rk_err
+retry(int64_t producer, int32_t seq)
+{
+	int64_t base, ms;
+
+	return st_producers_check(st_log_producers(x.log), log_batch_from(producer, 0, seq, 1, x.w.wall_ms, 0).at, &base, &ms);
+}
+
+/* Producer 7 writes before 10 MB of other records, and producer 8 among the last 4 MB. */
+START_TEST(a_snapshot_of_kafka_is_completed_from_recent_records_only)
+{
+	char name[64];
+
+	x.rules.segment_bytes = _i == 0 ? 1 << 30 : 1500000;
+	for (int32_t seq = 0; seq < 5; seq++)
+		append(log_batch_from(7, 0, seq, 1, x.w.wall_ms, 0), 0);
+	for (int32_t i = 0; i < 10; i++) {
+		append(log_batch_of(1, 1000000, x.w.wall_ms), 0);
+		if (i >= 5)
+			append(log_batch_from(8, 0, i - 5, 1, x.w.wall_ms, 0), 0);
+	}
+	int64_t end = st_log_end(x.log);
+	scratch_stop();
+	for (int64_t offset = 0; offset <= end; offset++) {
+		snprintf(name, sizeof name, "%020" PRId64 ST_FILE_PRODUCER_BATCHES, offset);
+		(void)remove(file_of(name));
+	}
+	scratch_start();
+	for (int32_t seq = 0; seq < 5; seq++)
+		ck_assert_int_eq(retry(8, seq), RK_DUPLICATE_SEQUENCE_NUMBER);
+	ck_assert_int_eq(retry(7, 3), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	ck_assert_int_eq(retry(7, 4), RK_DUPLICATE_SEQUENCE_NUMBER);
+	ck_assert(retry(7, 5) == RK_OK && retry(8, 5) == RK_OK);
+}
+END_TEST
+
 START_TEST(kafka_gets_the_epochs_with_the_recovery_point)
 {
 	fill(1, 1);
@@ -1169,6 +1205,17 @@ START_TEST(flush_rules_begin_a_sync)
 }
 END_TEST
 
+static int
+run(Suite *s)
+{
+	SRunner *r = srunner_create(s);
+
+	srunner_run_all(r, CK_NORMAL);
+	int failed = srunner_ntests_failed(r);
+	srunner_free(r);
+	return failed != 0;
+}
+
 int
 main(void)
 {
@@ -1193,6 +1240,7 @@ main(void)
 	tcase_add_test(c, stable_is_what_a_finished_sync_covers);
 	tcase_add_test(c, many_wishes_are_one_round);
 	tcase_add_test(c, kafka_gets_the_epochs_with_the_recovery_point);
+	tcase_add_loop_test(c, a_snapshot_of_kafka_is_completed_from_recent_records_only, 0, 2);
 	tcase_add_test(c, the_first_batch_of_an_emptied_log_replaces_its_epoch);
 	tcase_add_test(c, recovery_replaces_the_epoch_of_an_emptied_log);
 	tcase_add_test(c, a_failed_sync_breaks_the_log_and_hides_the_tail);
@@ -1233,9 +1281,5 @@ main(void)
 	tcase_add_test(c, a_deleted_log_goes_away_later);
 	tcase_add_test(c, flush_rules_begin_a_sync);
 	suite_add_tcase(s, c);
-	SRunner *r = srunner_create(s);
-	srunner_run_all(r, CK_NORMAL);
-	int failed = srunner_ntests_failed(r);
-	srunner_free(r);
-	return failed != 0;
+	return run(s);
 }
