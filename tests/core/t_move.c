@@ -82,17 +82,23 @@ teardown(void)
 
 /* The metadata says that t-0 lies in the directory of that id. */
 static void
-told(uint8_t dir)
+told_of(int32_t index, uint8_t dir)
 {
 	struct rk_uuid at[1] = {{{dir}}};
 	struct kp_partition_change_record r;
 
 	kp_defaults(&kp_partition_change_record_d, &r);
-	r.partition_id = 0;
+	r.partition_id = index;
 	memset(r.topic_id.id, 1, sizeof r.topic_id.id);
 	r.directories.at = at;
 	r.directories.len = 1;
 	committed(KP_PARTITION_CHANGE_RECORD, &r);
+}
+
+static void
+told(uint8_t dir)
+{
+	told_of(0, dir);
 }
 
 /* How many folders of t-0 with that end the directory has. */
@@ -162,6 +168,22 @@ START_TEST(a_moved_log_recognizes_retries_of_deleted_batches)
 			ck_assert_int_eq(a.err, RK_OK);
 			ck_assert_int_eq(a.base_offset, seq);
 		}
+	}
+}
+END_TEST
+
+START_TEST(moves_end_in_separate_slices)
+{
+	for (int32_t i = 0; i < 2; i++) {
+		write_to(part("t", i), 1);
+		ck_assert_int_eq(core_move(b.core, rk_lit("t"), i, rk_str_of(second)), RK_OK);
+	}
+	turns(6);
+	told_of(0, 8);
+	told_of(1, 8);
+	for (uint32_t moved = 1; moved <= 2; moved++) {
+		rk_timers_run(&b.timers, ++b.w.now_ms);
+		ck_assert_uint_eq(part("t", 0)->dir + part("t", 1)->dir, moved);
 	}
 }
 END_TEST
@@ -1344,7 +1366,7 @@ main(void)
 	    a_deleted_log_leaves_no_recovery_point_of_zero,
 	    a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move,
 	    a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_directory,
-	    a_loss_that_a_late_recovery_finds_takes_the_replica_offline};
+	    moves_end_in_separate_slices, a_loss_that_a_late_recovery_finds_takes_the_replica_offline};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);
 }

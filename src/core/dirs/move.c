@@ -445,10 +445,13 @@ fire(struct rk_timer *timer, int64_t now_ms)
 	/* One step, of the first that has something to do; it then stands last. */
 	for (uint32_t todo = rk_list_count(&c->moves); todo > 0 && at > now_ms; todo--) {
 		struct core_move *m = rk_of(c->moves.next, struct core_move, in);
+		const struct core_partition *p = m->p;
 		rk_list_del(&m->in);
 		rk_list_add(&c->moves, &m->in);
 		if (step(c, m))
 			at = rk_min(at, rk_max(m->not_before_ms, now_ms));
+		else if (p->move == NULL) /* it has ended, which waits for the disks */
+			at = now_ms;
 	}
 	if (at != INT64_MAX && c->move_timer.at_ms == INT64_MAX)
 		rk_timer_set(c->timers, &c->move_timer, at);
