@@ -336,7 +336,7 @@ recover(struct core *c)
 	struct core_partition *group[RK_DEFAULT_RECOVERED_LOGS];
 	struct st_log *log;
 	uint32_t done = 0, count = 0;
-	int64_t said_ms = rk_now(c->env);
+	int64_t said_ns = rk_now_ns(c->env);
 
 	rk_assert(c->magic == CORE_MAGIC && !c->loaded);
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
@@ -355,8 +355,8 @@ recover(struct core *c)
 				continue;
 			core_open_together(group, count);
 			count = 0;
-			if (rk_now(c->env) - said_ms >= 1000) {
-				said_ms = rk_now(c->env);
+			if (rk_now_ns(c->env) - said_ns >= 1000000000) {
+				said_ns = rk_now_ns(c->env);
 				rk_say(RK_INFO,
 				    "Recovering logs after an unclean shutdown: %" PRIu32 " done.",
 				    done);
