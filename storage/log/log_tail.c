@@ -194,8 +194,13 @@ enum rk_err
 st_tail_before_roll(struct st_log *l, bool patient)
 {
 	struct rk_file *f = st_log_active(l)->log;
+	enum rk_err err = f == NULL ? RK_OK : rk_tail_end(f, false);
 
-	return f == NULL ? RK_OK : rk_tail_end(f, patient);
+	if (err == RK_OK || !patient || f->tail == NULL)
+		return err;
+	if (err == RK_NO_SPACE) /* a second failure takes the directory offline */
+		(void)st_dir_spare(l->dir);
+	return rk_tail_end(f, true);
 }
 
 enum rk_err

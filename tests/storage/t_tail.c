@@ -487,6 +487,7 @@ START_TEST(a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal)
 	(void)st_log_prepare_close(shelf.at[0].log);
 	shelf_rest();
 	ck_assert(st_log_broken(shelf.at[0].log) && shelf.at[0].log->sync == NULL);
+	ck_assert_msg(shelf.dir->tight, "the directory went offline although it had a reserve");
 	sim_disk_faults(shelf.disk)->space_bytes = 0;
 	shelf_die(true);
 	ck_assert_int_eq(shelf_start(), 0);
