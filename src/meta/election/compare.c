@@ -282,14 +282,24 @@ has_all_commits(const struct election *e, const struct meta_contender *best)
 	return witnesses >= 2 || doubts == 0;
 }
 
-/* NULL: any choice would be a guess. An empty log replaces no other, because its start may be damaged. */
+/* The start of one empty log may be damaged or from a dropped branch, but not that of two members which agree. */
+static bool
+has_empty_twin(const struct election *e, const struct meta_contender *c)
+{
+	for (const struct meta_contender *w = e->begin; w < e->end && is_witness(c); w++)
+		if (w != c && is_witness(w) && w->log->epochs == 0 && w->log->end == c->log->end)
+			return true;
+	return false;
+}
+
+/* NULL: any choice would be a guess. */
 static const struct meta_contender *
 proven_best(const struct election *e, const struct meta_contender *best)
 {
 	if (is_trusted(best) || has_all_commits(e, best))
 		return best;
 	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
-		if (c->log == NULL || c->log->epochs == 0 || commits_more(best->log, c->log))
+		if (c->log == NULL || (c->log->epochs == 0 && !has_empty_twin(e, c)) || commits_more(best->log, c->log))
 			continue;
 		bool hidden_fork = best->log->epochs == 0 && c->log->high < best->log->end && !c->log->current;
 		if (!hidden_fork && has_all_commits(e, c))
