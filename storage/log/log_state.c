@@ -434,7 +434,7 @@ find_recent(struct st_log *l, int64_t end, int64_t *offset)
 }
 
 /* Takes the snapshot at *offset, which has one batch of each producer, and adds the earlier ones from the records just
- * before it. Only those can still be in flight. If they are the whole log, *offset becomes 0 and the table is empty. */
+ * before it. If they are the whole log, *offset becomes 0 and the table is empty. */
 static enum rk_err
 complete_snapshot(struct st_log *l, int64_t *offset)
 {
