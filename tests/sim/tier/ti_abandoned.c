@@ -77,6 +77,19 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 	raise_epoch = hand_over(restored, p, &requested);
 }
 
+/* The highest log start that disabling tiering may have caused. A replica that was away at that time raises its start
+ * when it finds its remote segments deleted. */
+static int64_t
+discarded_end(const struct ti_log *l)
+{
+	int64_t end = l->discarded_end;
+
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->path[i]->evicted_offset < ti.topic[l->topic].untiered_offset && !ti_in_store(l->path[i]))
+			end = rk_max(end, l->path[i]->end);
+	return end;
+}
+
 /* The command announces the loss of the offsets before a gap, and below the leader's log start. Retention must not
  * have raised that past unexpired records, but disabling tiering may have, also on a follower. It restores nothing
  * that the uploader of the chosen segment had deleted. */
@@ -91,7 +104,7 @@ accept_start(struct ti_log *l, const struct st_remote_segment *s)
 	for (int32_t id = 1; id <= (int32_t)ti.cl->nodes; id++) {
 		struct core_partition *replica = ti_replica(l, id);
 		int64_t start = replica != NULL ? core_start(replica) : l->discarded_by[id - 1];
-		l->deleted = rk_max(l->deleted, rk_min(start, l->discarded_end));
+		l->deleted = rk_max(l->deleted, rk_min(start, discarded_end(l)));
 	}
 	return rk_max(b->base, rk_min(s->log_start, s->end - 1));
 }
@@ -100,8 +113,10 @@ accept_start(struct ti_log *l, const struct st_remote_segment *s)
 static void
 check_nothing_abandoned(const struct ti_log *l, struct core_partition *p)
 {
+	int64_t start = rk_min(core_start(p), discarded_end(l));
+
 	for (const struct ti_batch *b = l->newest; b != NULL; b = b->earlier)
-		if (!ti_on_path(b) && ti_only_in_store(b) && b->end > rk_min(core_start(p), l->discarded_end))
+		if (!ti_on_path(b) && ti_only_in_store(b) && b->end > start)
 			ti_fail(l, "leader %d does not report that offset %" PRId64 " of epoch %d is abandoned", l->leader, b->base,
 			    kp_batch_epoch(b->bytes));
 }
