@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from clients import perf_produce
 from cluster import KAFKA, libs
-from table import GB, MIB, NO_SLOWER, NO_WORSE, OURS, PARTS, Figure, Goal, cpu_per_gb, throughput, workload
+from table import MIB, NO_SLOWER, NO_WORSE, PARTS, Figure, Goal, cpu_per_gb, throughput, workload
 
 SHORT = {"batch": 16384, "conns": 24, "parts": PARTS}
 LONG = {"batch": 1000000, "conns": 2}
@@ -16,8 +16,6 @@ FOLLOWER_RATE, LAG_S = 50000000, 2
 BYTES = (*cpu_per_gb(NO_WORSE), throughput(NO_SLOWER))
 LATENCY = (Figure("p50", "µs", "p50_us", (NO_WORSE,)), Figure("p99", "µs", "p99_us", (NO_WORSE,)))
 REQUESTS = (Figure("CPU", "µs", lambda r: r["cpu"] / r["requests"] * 1e6, (NO_WORSE,)), Figure("requests", "1/s", "requests_s"))
-LOOP = (Figure("event loop's CPU", "s/GB", lambda r: r["loop"] / r["bytes"] * GB),
-        Figure("event loop's share of the CPU", "", lambda r: r["loop"] / r["cpu"]))
 
 
 def produce(t, shape, size):
@@ -174,12 +172,6 @@ def quiet_long(t, mib):
 def quiet_consumers(t):
     t.client("load", "produce", **LONG, bytes=20000000)
     return quiet_beside(t, 1, "tenants", "fetch", conns=4)
-
-
-@workload("The event loop's part in raw16k", (*BYTES, *LOOP), OURS, parameters={"network_threads": [0, 1]}, nodes=0)
-def event_loop(t, network_threads):
-    t.server = t.start(env={"ROOKERY_THREADS": str(network_threads)})
-    return raw16k(t)
 
 
 @workload("The disk alone: durable direct writes of 1 MiB, two at a time", (throughput(),), ("rookery",), nodes=0)

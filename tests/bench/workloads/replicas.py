@@ -2,11 +2,9 @@
 import glob
 import signal
 import time
-from concurrent.futures import ThreadPoolExecutor
 
-from clients import perf_consume, perf_produce
 from nodes import wait_for
-from table import MIB, OURS, PARTS, Figure, Goal, cpu_per_gb, throughput, workload
+from table import MIB, OURS, PARTS, Figure, Goal, cpu_per_gb, workload
 
 THREE = {"nodes": 3, "repeat": 1}
 
@@ -52,23 +50,6 @@ def retention(t, rate):
     if first_segments() > 0:
         raise RuntimeError("retention did not delete the first segments")
     return results | {"before": before["p99_us"]}
-
-
-@workload("TLS, network threads, one producer and one consumer; sizes are uncompressed",
-          (Figure("event loops' share of the CPU", "", lambda r: r["loop"] / r["cpu"], (Goal(0.333),)), cpu_per_gb()[0], throughput()), OURS,
-          parameters={"partitions": [100], "codec": ["zstd"], "rate": [30]}, tls=True, env={"ROOKERY_THREADS": "2,keep"}, **THREE)
-def loop_share(t, partitions, codec, rate):
-    def produce(size):
-        return perf_produce(t.server, t.topic, size, f"compression.type={codec}", "batch.size=65536", "linger.ms=5",
-                            events=True, rate=rate * 1e6, tls=True)
-    t.topic, first, size = t.new_topic(partitions), rate * 1e6 * t.count(3), rate * 1e6 * t.seconds(10)
-    t.rest(writes=False)
-    with ThreadPoolExecutor(1) as pool:
-        consumer = pool.submit(perf_consume, t.server, t.topic, first + size, tls=True)
-        produce(first)
-        results = t.cost(lambda: produce(size))
-        consumer.result()
-    return results
 
 
 @workload("Many idle partitions in two topics",
