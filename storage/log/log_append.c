@@ -229,7 +229,7 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 	if (err != RK_OK && !st_log_broken(l) && (l->end > end || st_log_active(l)->base > end)) {
 		/* All or nothing: what went into an earlier segment goes out again, and so does a segment for
 		 * records that lie further than the last one reaches. */
-		enum rk_err cut = st_log_truncate(l, end);
+		enum rk_err cut = st_with_reserve(l->dir, st_log_truncate(l, end));
 		if (cut != RK_OK)
 			st_log_break(l, "a failed append could not be rolled back", cut);
 	}
