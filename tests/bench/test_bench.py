@@ -34,7 +34,7 @@ def test_documented_commands_select_workloads(check):
 
 
 def test_local_disk(namespace, check):
-    check("the workloads print figures", figures("raw16k", "classic_group", "txn_raw")["throughput, MB/s"] > 0)
+    check("the workloads print figures", figures("raw16k", "classic_group", "txn_raw", "frequent")["throughput, MB/s"] > 0)
     run = bench("raw16k", "--servers", "rookery", "--set", "num.io.threads=many")
     check("a server that does not start fails the run", run.returncode == 1 and "FAILED" in run.stdout)
 
