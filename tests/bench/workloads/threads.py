@@ -45,20 +45,24 @@ def saturated(t, partitions, batches):
 
 
 @workload("Three replicas, TLS, compressed batches of 5 KB and two consumer groups; sizes are uncompressed", BYTES,
-          parameters={"partitions": [1000], "codec": ["zstd"]}, nodes=3, tls=True, repeat=1, warm_seconds=120, **THREADS)
+          parameters={"partitions": [1000], "codec": ["zstd"]}, nodes=3, tls=True, repeat=1, **THREADS)
 def saturated_replicas(t, partitions, codec):
     def produce(size):
         return perf_produce(t.server, t.topic, size, f"compression.type={codec}", "batch.size=30000", "linger.ms=500",
                             "queue.buffering.max.kbytes=200000", events=True, tls=True)
-    t.topic, first, size = t.new_topic(partitions), t.bytes(100e6), t.bytes(400e6)
+
+    def run():
+        t.topic, first, size = t.new_topic(partitions), t.bytes(100e6), t.bytes(400e6)
+        with ThreadPoolExecutor(2) as pool:
+            consumers = [pool.submit(perf_consume, t.server, t.topic, first + size, tls=True) for _ in range(2)]
+            produce(first)
+            results = divide(t, lambda: produce(size))
+            for consumer in consumers:
+                consumer.result()
+        return results
+    t.warm_up(run, 120)
     t.rest(writes=False)
-    with ThreadPoolExecutor(2) as pool:
-        consumers = [pool.submit(perf_consume, t.server, t.topic, first + size, tls=True) for _ in range(2)]
-        produce(first)
-        results = divide(t, lambda: produce(size))
-        for consumer in consumers:
-            consumer.result()
-    return results
+    return run()
 
 
 @workload("One 100-byte record a request, 100 connections",
