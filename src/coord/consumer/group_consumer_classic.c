@@ -332,7 +332,7 @@ coord_consumer_join(struct coord_group *g, struct coord_group_asker *a, const st
 	struct coord_turn t;
 	bool waits;
 
-	if (!coord_group_may_migrate(g, "upgrade") && !coord_group_may_migrate(g, "downgrade")) { /* KAFKA-20640 */
+	if (!coord_group_admits_classic(g)) { /* KAFKA-20640 */
 		rk_say(RK_INFO, "Cannot join the consumer group %.*s with the classic protocol because the group migration is "
 		    "disabled.", g->name.len, g->name.at);
 		return refused(res, RK_INCONSISTENT_GROUP_PROTOCOL, rk_lit(""));

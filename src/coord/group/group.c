@@ -21,6 +21,12 @@ coord_group_may_migrate(const struct coord_group *g, const char *way)
 	return is != NULL && (strcasecmp(is, way) == 0 || strcasecmp(is, "bidirectional") == 0);
 }
 
+bool
+coord_group_admits_classic(const struct coord_group *g)
+{
+	return coord_group_may_migrate(g, "upgrade") || coord_group_may_migrate(g, "downgrade");
+}
+
 struct coord_group *
 coord_group_get(struct coord_groups *g, struct rk_str name)
 {

@@ -153,6 +153,7 @@ bool coord_group_nothing(const struct coord_group *); /* offsets were all that i
 /* --- group.c */
 /* Whether group.consumer.migration.policy allows an "upgrade" or a "downgrade". */
 bool coord_group_may_migrate(const struct coord_group *, const char *way);
+bool coord_group_admits_classic(const struct coord_group *); /* a consumer group does if it allows either */
 struct coord_group *coord_group_get(struct coord_groups *, struct rk_str name);
 struct coord_group *coord_group_make(struct coord_groups *, struct rk_str name, enum coord_group_kind);
 /* For a streams or share group's record: the group, made when there is none, without what other kinds had of it. */

@@ -97,7 +97,7 @@ explain_rejection(char *why, size_t size, struct coord_groups *home, const struc
 		snprintf(why, size, "the group has reached group.consumer.max.size, its tenant's limit, or a built-in limit");
 	else if (err == RK_GROUP_MAX_SIZE_REACHED)
 		snprintf(why, size, "the group has as many members as group.max.size allows");
-	else if (converted && !coord_group_may_migrate(g, "upgrade") && !coord_group_may_migrate(g, "downgrade"))
+	else if (converted && !coord_group_admits_classic(g))
 		snprintf(why, size, "the group uses the consumer protocol, and group.consumer.migration.policy admits no "
 		    "classic members. Set the client's group.protocol=consumer");
 	else if (g == NULL || q->protocol_type.len <= 0 || q->protocols.len <= 0)
