@@ -38,6 +38,7 @@ share.coordinator.state.topic.replication.factor: {{ $replicas }}
 min.insync.replicas: {{ $inSync }}
 transaction.state.log.min.isr: {{ $inSync }}
 share.coordinator.state.topic.min.isr: {{ $inSync }}
+rookery.balance.enable: "true"
 {{- /* A broker that exits while it waits for the quorum would come back only after Kubernetes' growing back-off. */}}
 initial.broker.registration.timeout.ms: "{{ mul 1000 .Values.restart.startupSeconds }}"
 {{- if .Values.auth.enabled }}
