@@ -163,6 +163,8 @@ struct api_call {
 	const struct core_prescan *prescan; /* of its record batches, by a network thread; NULL: none */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
 	bool waited;                 /* its handler returned API_LATER */
+	bool may_redirect;           /* Metadata names no leader for a suspended partition (src/node/request/lease.c) */
+	bool redirected;             /* it has done so, and the connection closes after the response */
 	bool used_workers;           /* their time may have put its caller above a quota (account.h) */
 	bool first;                  /* with API_LATER: what comes after it on its connection waits until api_pass */
 	enum api_fate fate;          /* what api_finish does: API_NOW, unless the handler says otherwise */

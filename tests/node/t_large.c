@@ -210,6 +210,27 @@ START_TEST(metadata_lists_each_topic_once_across_slices)
 }
 END_TEST
 
+START_TEST(cached_topics_keep_their_place_among_errors)
+{
+	struct kp_metadata_req_topics names[] = { { .name = rk_lit("t00007") }, { .name = rk_lit("missing") },
+		{ .name = rk_lit("t00003") }, { .name = rk_lit("not a name") } };
+	const enum rk_err errors[] = { RK_OK, RK_UNKNOWN_TOPIC_OR_PARTITION, RK_OK, RK_INVALID_TOPIC_EXCEPTION };
+
+	create_topics(200);
+	for (int round = 0; round < 4; round++) {
+		struct kp_metadata_req q = { .topics = { names, 4 }, .include_topic_authorized_operations = round == 2 };
+		const struct kp_metadata_res *r = one_ask(ONE_BROKER, KP_METADATA, 12, &q);
+		ck_assert_int_eq(r->topics.len, 4);
+		for (int32_t i = 0; i < 4; i++) {
+			ck_assert(rk_str_eq(r->topics.at[i].name, names[i].name));
+			ck_assert_int_eq(rk_err_of_wire(r->topics.at[i].error_code), errors[i]);
+			ck_assert_int_eq(r->topics.at[i].partitions.len, errors[i] == RK_OK);
+			ck_assert((r->topics.at[i].topic_authorized_operations != INT32_MIN) == (round == 2));
+		}
+	}
+}
+END_TEST
+
 /* The other client commits all the time, so slices have to wait until what they tell is durable. */
 START_TEST(slices_wait_for_the_coordinator)
 {
@@ -637,6 +658,7 @@ main(void)
 {
 	const TTest *const all[] = { the_configs_of_15000_topics_are_described, others_are_served_between_the_slices,
 		a_client_may_leave_between_the_slices, metadata_lists_each_topic_once_across_slices,
+		cached_topics_keep_their_place_among_errors,
 		slices_wait_for_the_coordinator, a_response_that_exceeds_its_memory_closes_only_that_connection,
 		a_request_above_its_limit_closes_the_connection_with_the_reason, entries_under_a_long_name_count_more,
 		the_controllers_requests_are_refused_with_a_message, nodes_of_the_cluster_have_no_limit,

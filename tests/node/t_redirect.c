@@ -110,6 +110,24 @@ START_TEST(a_refused_producer_is_sent_to_another_broker)
 }
 END_TEST
 
+START_TEST(so_is_a_client_whose_metadata_takes_several_slices)
+{
+	static struct kp_metadata_req_topics topics[2000];
+	struct sim_client *c = connect_and_wait();
+
+	topics[0].name = rk_lit("replicated");
+	for (size_t i = 1; i < rk_countof(topics); i++)
+		topics[i].name = rk_arena_print(cluster_arena(), "missing-%zu", i);
+	ck_assert_int_eq(produce(c, "replicated"), RK_NOT_LEADER_OR_FOLLOWER);
+	struct kp_metadata_res *res = cluster_ask_on(c, KP_METADATA, 12,
+	    &(struct kp_metadata_req){ .topics = { topics, rk_countof(topics) } });
+	ck_assert_int_eq(res->topics.len, rk_countof(topics));
+	ck_assert_int_eq(res->topics.at[0].partitions.at[0].leader_id, NO_LEADER);
+	cluster_pass(1000);
+	ck_assert(c->link == NULL);
+}
+END_TEST
+
 START_TEST(a_consumer_stays_until_it_has_read_the_committed_records)
 {
 	struct sim_client *c = connect_and_wait();
@@ -147,7 +165,7 @@ int
 main(void)
 {
 	const TTest *const all[] = { a_client_that_has_returned_stays_for_a_while,
-		a_refused_producer_is_sent_to_another_broker,
+		a_refused_producer_is_sent_to_another_broker, so_is_a_client_whose_metadata_takes_several_slices,
 		a_consumer_stays_until_it_has_read_the_committed_records,
 		a_partition_that_is_served_keeps_its_leader_and_its_clients, a_client_stays_when_the_isolation_has_ended };
 

@@ -9,6 +9,7 @@
 #include "src/api/slices.h"
 #include "src/config/config.h"
 #include "src/core/broker.h"
+#include "src/core/lease.h"
 #include "src/core/problems.h"
 
 typedef struct kp_metadata_res_topics topic_out;
@@ -21,7 +22,8 @@ struct asked {
 	const struct kp_metadata_req *q;
 	struct kp_metadata_res *res;
 	struct api_brokers brokers;
-	bool all, shared;        /* all topics are requested; they come from the cache */
+	bool all, shared;        /* all topics are requested; topics come from the cache */
+	uint64_t variant;        /* of the cache's entries, in this slice */
 	bool *skipped;           /* of each topic of the request: it is a repetition, or left out */
 	uint32_t missing;        /* topics noted for the problem topic_missing, up to MISSING_MAX */
 	char from[TOPIC_NAME_MAX + 1]; /* of all topics: the first one of the next slice */
@@ -55,6 +57,7 @@ drop_unavailable(const struct asked *a, int32_t *id, int32_t *count)
 static void
 add_parts(struct asked *a, topic_out *t, int32_t count)
 {
+	struct core_topic *local = a->c->may_redirect ? core_topic_of(a->c->shared->core, t->topic_id) : NULL;
 	struct api_part p;
 
 	t->partitions.at =
@@ -66,6 +69,12 @@ add_parts(struct asked *a, topic_out *t, int32_t count)
 			(void)drop_unavailable(a, p.isr, &p.isr_count);
 			if (drop_unavailable(a, p.replicas, &p.replica_count) && p.err == RK_OK)
 				p.err = RK_REPLICA_NOT_AVAILABLE;
+		}
+		const struct core_partition *replica = core_partition(local, i);
+		if (replica != NULL && core_lease_suspended(replica)) {
+			p.leader = -1;
+			p.err = RK_LEADER_NOT_AVAILABLE;
+			a->c->redirected = true;
 		}
 		part_out *o = &t->partitions.at[t->partitions.len++];
 		o->error_code = rk_err_wire(p.err);
@@ -82,8 +91,9 @@ add_parts(struct asked *a, topic_out *t, int32_t count)
 }
 
 static void
-add_topic(struct asked *a, const struct meta_topic *m)
+add_topic(struct api_slices *s, const struct meta_topic *m)
 {
+	struct asked *a = s->arg;
 	topic_out *t = next(a);
 
 	t->name = rk_arena_str(&a->c->arena, m->name);
@@ -91,6 +101,8 @@ add_topic(struct asked *a, const struct meta_topic *m)
 	t->is_internal = meta_topic_internal(m->name);
 	if (a->q->include_topic_authorized_operations)
 		t->topic_authorized_operations = api_ops(a->c, ACCESS_TOPIC, t->name);
+	if (a->shared && api_metadata_cache_get(s, a->variant))
+		return;
 	add_parts(a, t, m->partitions);
 }
 
@@ -178,13 +190,15 @@ add_named(struct api_slices *s)
 		if (known ? !api_may(a->c, m.name) : !by_id && name.len >= 0 && !api_may(a->c, name))
 			add_barred(a, known ? RK_STR_NULL : name, id);
 		else if (known)
-			add_topic(a, &m);
+			add_topic(s, &m);
 		else if (by_id)
 			add_error(a, RK_STR_NULL, id, RK_UNKNOWN_TOPIC_ID);
 		else if (name.len >= 0 && meta_topic_named(&a->c->view, name, &m))
-			add_topic(a, &m);
+			add_topic(s, &m);
 		else if (name.len >= 0)
 			unknown(a, name);
+		if (a->shared)
+			api_metadata_cache_put(s, a->variant);
 	}
 }
 
@@ -194,15 +208,12 @@ add_all(struct api_slices *s)
 	struct asked *a = s->arg;
 	struct meta_topics it;
 	bool more = meta_topics_begin(&it, &a->c->view, rk_str_of(a->from));
-	uint64_t variant = a->shared ? api_metadata_cache_begin(a->c, &a->brokers) : 0;
 
 	for (; more && api_slices_more(s); more = meta_topics_next(&it), s->next++) {
-		if (!api_sees(a->c, ACCESS_DESCRIBE, ACCESS_TOPIC, it.topic.name)
-		    || (a->shared && api_metadata_cache_get(s, variant, it.topic.id)))
-			continue;
-		add_topic(a, &it.topic);
+		if (api_sees(a->c, ACCESS_DESCRIBE, ACCESS_TOPIC, it.topic.name))
+			add_topic(s, &it.topic);
 		if (a->shared)
-			api_metadata_cache_put(s, variant);
+			api_metadata_cache_put(s, a->variant);
 	}
 	if (more)
 		rk_str_copy(a->from, sizeof a->from, it.topic.name);
@@ -242,6 +253,8 @@ fill(struct api_slices *s)
 		a->res->controller_id = api_any_broker(a->c, &a->brokers);
 		s->arena_max += a->c->arena.used - used;
 	}
+	if (a->shared)
+		a->variant = api_metadata_cache_begin(a->c, &a->brokers);
 	if (a->all)
 		add_all(s);
 	else
@@ -293,7 +306,7 @@ api_metadata(struct api_call *c, const struct kp_metadata_req *q, struct kp_meta
 	enum rk_err err = malformed(a);
 	if (err != RK_OK)
 		return refuse(a, err);
-	a->shared = all && !q->include_topic_authorized_operations
+	a->shared = !q->include_topic_authorized_operations && !c->may_redirect
 	    && rk_limit_exceeded(UNSHARED_METADATA_PARTITIONS, meta_partitions_count(&c->view));
 	res->cluster_id = rk_str_of(c->shared->cluster_id);
 	if (q->include_cluster_authorized_operations)

@@ -15,7 +15,7 @@ struct entry {
 	struct rk_uuid topic;
 	struct rk_buffer *buffer; /* held */
 	uint32_t pos, len;
-	uint32_t codes[rk_countof(errors)]; /* how often each occurs, for the metrics */
+	uint32_t codes[rk_countof(errors)]; /* how many partitions have each, for the metrics */
 };
 
 struct api_metadata_cache {
@@ -132,26 +132,33 @@ insert(struct api_metadata_cache *m, const struct entry *fresh, const char *byte
 	return e;
 }
 
+/* The node sees the slice's list as it sees that of any response, for its metrics and its clients' problems. */
 static void
-add_to_response(struct api_slices *s, const struct entry *e, const void *bytes)
+count_list(struct api_slices *s)
 {
 	const struct api_node *node = s->call->shared->node;
 
-	api_slices_add_encoded(s, e->buffer, bytes, e->len);
-	for (size_t i = 0; i < rk_countof(errors) && node->count_code != NULL; i++)
-		if (e->codes[i] > 0)
-			node->count_code(s->call, rk_err_wire(errors[i]), e->codes[i]);
+	if (node->count_errors != NULL)
+		node->count_errors(s->call, s->encoded.list);
 }
 
 /* With expensive checks, every topic is encoded again and compared with its entry. */
 bool
-api_metadata_cache_get(struct api_slices *s, uint64_t variant, struct rk_uuid topic)
+api_metadata_cache_get(struct api_slices *s, uint64_t variant)
 {
-	const struct entry *e = rk_wary ? NULL : find(s->call->shared->metadata_cache, variant, topic);
+	const struct api_shared *shared = s->call->shared;
+	struct kp_metadata_res *res = s->call->res;
+	const struct entry *e = rk_wary ? NULL : find(shared->metadata_cache, variant, res->topics.at[0].topic_id);
 
-	if (e != NULL)
-		add_to_response(s, e, e->buffer->bytes + e->pos);
-	return e != NULL;
+	if (e == NULL)
+		return false;
+	count_list(s);
+	for (size_t i = 0; i < rk_countof(errors) && shared->node->count_code != NULL; i++)
+		if (e->codes[i] > 0)
+			shared->node->count_code(s->call, rk_err_wire(errors[i]), e->codes[i]);
+	res->topics.len = 0;
+	api_slices_add_encoded(s, e->buffer, e->buffer->bytes + e->pos, e->len);
+	return true;
 }
 
 static void
@@ -166,26 +173,35 @@ count_code(struct entry *e, int16_t code)
 	e->codes[i]++;
 }
 
+/* NULL: there is no room. */
+static const struct entry *
+share(struct api_metadata_cache *m, uint64_t variant, const struct kp_metadata_res_topics *t, struct rk_str bytes)
+{
+	const struct entry *e = find(m, variant, t->topic_id);
+	struct entry fresh = { .variant = variant, .topic = t->topic_id, .len = (uint32_t)bytes.len };
+
+	rk_assert(e == NULL || (e->len == fresh.len && memcmp(e->buffer->bytes + e->pos, bytes.at, e->len) == 0));
+	for (int32_t i = 0; i < t->partitions.len; i++)
+		count_code(&fresh, t->partitions.at[i].error_code);
+	return e != NULL ? e : insert(m, &fresh, bytes.at);
+}
+
 void
 api_metadata_cache_put(struct api_slices *s, uint64_t variant)
 {
-	struct api_metadata_cache *m = s->call->shared->metadata_cache;
 	const struct kp_metadata_res *res = s->call->res;
-	const struct kp_metadata_res_topics *t = &res->topics.at[0];
-	struct rk_str bytes = api_slices_take_entry(s);
+	const struct kp_metadata_res_topics *t = res->topics.at;
 
+	if (res->topics.len == 0)
+		return;
+	if (!s->call->arena.over)
+		count_list(s);
+	struct rk_str bytes = api_slices_take_entry(s);
 	if (bytes.len < 0)
 		return;
-	struct entry fresh = { .variant = variant, .topic = t->topic_id, .len = (uint32_t)bytes.len };
-	count_code(&fresh, t->error_code);
-	for (int32_t i = 0; i < t->partitions.len; i++)
-		count_code(&fresh, t->partitions.at[i].error_code);
-	const struct entry *e = find(m, variant, t->topic_id);
-	rk_assert(e == NULL || (e->len == fresh.len && memcmp(e->buffer->bytes + e->pos, bytes.at, e->len) == 0));
-	if (e == NULL)
-		e = insert(m, &fresh, bytes.at);
+	const struct entry *e = t->error_code == 0 ? share(s->call->shared->metadata_cache, variant, t, bytes) : NULL;
 	if (e != NULL)
-		add_to_response(s, e, e->buffer->bytes + e->pos);
+		api_slices_add_encoded(s, e->buffer, e->buffer->bytes + e->pos, e->len);
 	else
-		add_to_response(s, &fresh, bytes.at);
+		api_slices_add_encoded(s, NULL, (const uint8_t *)bytes.at, (uint32_t)bytes.len);
 }

@@ -10,9 +10,9 @@
 
 /* Call it in each slice, before the next two. Returns the variant of the entries that fit this response. */
 uint64_t api_metadata_cache_begin(struct api_call *, const struct api_brokers *);
-/* Adds the topic to the response. False: it is not cached. */
-bool api_metadata_cache_get(struct api_slices *, uint64_t variant, struct rk_uuid topic);
-/* Encodes the only topic in the slice's list, removes it from there, and adds it to the response and the cache. */
+/* The slice's list has one topic, without its partitions. Replaces it by its entry. False: it is not cached. */
+bool api_metadata_cache_get(struct api_slices *, uint64_t variant);
+/* Moves the topic in the slice's list, if there is one, to the encoded response. Caches it unless it is an error. */
 void api_metadata_cache_put(struct api_slices *, uint64_t variant);
 void api_metadata_cache_free(struct api_shared *);
 #endif

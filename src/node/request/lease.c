@@ -115,25 +115,12 @@ node_lease_on_connect(struct node_conn *c)
 		c->stays_ms = rk_now(c->node->env) + STAY_MS;
 }
 
-static bool
-hide_suspended_leaders(struct core *core, struct kp_metadata_res *res)
+bool
+node_lease_may_redirect(const struct node_call *k)
 {
-	bool any = false;
+	const struct node_conn *c = k->conn;
 
-	for (int32_t i = 0; i < res->topics.len; i++) {
-		struct kp_metadata_res_topics *t = &res->topics.at[i];
-		struct core_topic *topic = core_topic_of(core, t->topic_id);
-		for (int32_t j = 0; j < t->partitions.len; j++) {
-			struct kp_metadata_res_topics_partitions *out = &t->partitions.at[j];
-			const struct core_partition *p = core_partition(topic, out->partition_index);
-			if (p == NULL || !core_lease_suspended(p))
-				continue;
-			out->leader_id = -1;
-			out->error_code = rk_err_wire(RK_LEADER_NOT_AVAILABLE);
-			any = true;
-		}
-	}
-	return any;
+	return c != NULL && c->misdirected && core_lease_expired(k->node->core) && rk_now(k->node->env) >= c->stays_ms;
 }
 
 bool
@@ -142,6 +129,11 @@ node_lease_redirects(struct node_call *k)
 	struct api_call *a = &k->api;
 	struct node_conn *c = k->conn;
 
+	if (a->redirected) {
+		RK_RARE("lease: a refused client is sent to another broker");
+		rk_assert(c->calls.next == &k->link); /* so the response leaves before the connection is closed */
+		return true;
+	}
 	if (a->controller || !core_lease_expired(k->node->core)) {
 		c->misdirected = false;
 		return false;
@@ -155,12 +147,6 @@ node_lease_redirects(struct node_call *k)
 	case KP_OFFSET_FOR_LEADER_EPOCH: /* not ListOffsets: monitoring tools want this broker's own view */
 		c->misdirected |= node_response_has_error(a, RK_NOT_LEADER_OR_FOLLOWER);
 		return false;
-	case KP_METADATA:
-		if (!c->misdirected || rk_now(k->node->env) < c->stays_ms || !hide_suspended_leaders(k->node->core, a->res))
-			return false;
-		RK_RARE("lease: a refused client is sent to another broker");
-		rk_assert(c->calls.next == &k->link); /* so the response leaves before the connection is closed */
-		return true;
 	default:
 		return false;
 	}

@@ -192,6 +192,7 @@ bool node_lease_holds(struct node_call *, void (*run)(struct node_call *));
 /* For every response of a connection, before it is encoded. True: it is a Metadata response that now names no leader
  * for the suspended partitions. Close the connection after it, so that the client asks another broker. */
 bool node_lease_redirects(struct node_call *);
+bool node_lease_may_redirect(const struct node_call *); /* for api_call.may_redirect */
 void node_lease_on_connect(struct node_conn *);
 
 /* --- late.c: admin requests that could undo later changes */

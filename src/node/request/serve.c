@@ -411,6 +411,7 @@ run_here(struct node_call *k)
 		node_serve_answer(k, node_call_refuse_late(k));
 		return;
 	}
+	k->api.may_redirect = node_lease_may_redirect(k);
 	if (needs_view)
 		meta_view_begin(k->node->image, &k->api.view);
 	enum api_fate fate = k->row->run(&k->api, k->api.req, k->api.res);
