@@ -225,29 +225,36 @@ start_sync(struct rk_tail *t)
 	rk_file_sync_written(t->file, t->sync.group, done, t->sync.arg);
 }
 
-/* Even after an error the page cache gets the bytes if it can, because durable ones among them are still served. */
-static enum rk_err
-finish(struct rk_tail *t, bool patient)
+static void
+end_with(struct rk_tail *t, enum rk_err err)
 {
 	const struct rk_tail_owner *owner = t->owner;
 	void *arg = t->arg;
 
-	rk_assert(!is_writing(t));
-	enum rk_err err = write_rest(t);
-	if (err == RK_NO_SPACE && owner != NULL) {
-		owner->full(arg);
-		err = write_rest(t);
-	}
-	err = t->err != RK_OK ? t->err : err;
-	if (err == RK_NO_SPACE && !patient && owner != NULL) {
-		enlist(t, DISK_FULL);
-		return err;
-	}
 	if (t->sync.done != NULL)
 		start_sync(t);
 	free_tail(t);
 	if (owner != NULL)
 		owner->ended(arg, err);
+}
+
+/* Even after an error the page cache gets the bytes if it can, because durable ones among them are still served. */
+static enum rk_err
+finish(struct rk_tail *t)
+{
+	enum rk_tail_full next = RK_TAIL_GIVE_UP;
+	enum rk_err err;
+
+	rk_assert(!is_writing(t));
+	do
+		err = write_rest(t);
+	while (err == RK_NO_SPACE && t->owner != NULL && (next = t->owner->full(t->arg)) == RK_TAIL_RETRY);
+	err = t->err != RK_OK ? t->err : err;
+	if (err == RK_NO_SPACE && next == RK_TAIL_WAIT) {
+		enlist(t, DISK_FULL);
+		return err;
+	}
+	end_with(t, err);
 	return err == RK_OK ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -298,7 +305,7 @@ on_written(void *arg, enum rk_err err)
 		start_sync(t);
 	recycle(t);
 	if (t->retiring || t->count == 0)
-		(void)finish(t, false);
+		(void)finish(t);
 	else if (t->sync.done != NULL || t->end - t->written >= t->pool->limits.batch)
 		start_write(t, t->sync.done != NULL);
 	else
@@ -370,7 +377,7 @@ rk_tail_abandon(struct rk_tail *t)
 	t->owner = NULL;
 	t->retiring = true;
 	if (!is_writing(t))
-		(void)finish(t, false);
+		(void)finish(t);
 }
 
 enum rk_err
@@ -388,7 +395,14 @@ rk_tail_end(struct rk_file *f, bool patient)
 			return err;
 		write_over(t, err);
 	}
-	return finish(t, patient);
+	return finish(t);
+}
+
+void
+rk_tail_close(struct rk_file *f)
+{
+	if (rk_tail_end(f, true) == RK_NO_SPACE)
+		end_with(f->tail, RK_NO_SPACE);
 }
 
 uint64_t
@@ -512,8 +526,8 @@ rk_tail_pool_flush(struct rk_tail_pool *p)
 		    || now_ms + p->limits.period_ms / SHARES >= due_ms(p, WAITING)))
 			start_write(oldest(p, WAITING), true);
 	while (oldest(p, WRITTEN) != NULL && (most == 0 || now_ms >= due_ms(p, WRITTEN)))
-		(void)finish(oldest(p, WRITTEN), false);
+		(void)finish(oldest(p, WRITTEN));
 	while (now_ms >= due_ms(p, DISK_FULL))
-		(void)finish(oldest(p, DISK_FULL), false);
+		(void)finish(oldest(p, DISK_FULL));
 	return rk_min(rk_min(due_ms(p, WAITING), due_ms(p, WRITTEN)), due_ms(p, DISK_FULL));
 }

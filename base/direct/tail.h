@@ -6,8 +6,8 @@
  * after its oldest append, and oldest first while a quarter of the pool waits.
  *
  * Buffered bytes are lost when the process is killed. The owner acknowledges them only after a sync or a journal write,
- * or ends the tail first. If the disk is full, they stay in memory, a sync waits, and the write is repeated each
- * period.
+ * or ends the tail first. A full disk does not end a tail: the bytes stay in memory, a sync waits, and the write is
+ * repeated each period, until the owner gives the file up.
  *
  * The file calls of env.h know about tails. Reads, rk_out_file, rk_file_size and syncs use the buffers. The other calls
  * end the tail first, which writes the remaining bytes to the page cache. Only for the core thread. */
@@ -61,9 +61,15 @@ uint32_t rk_tail_pool_window(const struct rk_tail_pool *);
  * each event loop iteration. The pool may be NULL. */
 int64_t rk_tail_pool_flush(struct rk_tail_pool *);
 
+enum rk_tail_full {
+	RK_TAIL_RETRY,  /* space has been released */
+	RK_TAIL_WAIT,
+	RK_TAIL_GIVE_UP /* the tail ends with RK_NO_SPACE */
+};
+
 /* Both may be called inside a call for the file. */
 struct rk_tail_owner {
-	void (*full)(void *arg); /* a write has found no space, and is repeated after this call */
+	enum rk_tail_full (*full)(void *arg); /* a write has found no space */
 	/* After an error the file may lack appended bytes, and the result of a sync means nothing. */
 	void (*ended)(void *arg, enum rk_err);
 };
@@ -79,9 +85,10 @@ void rk_tail_retire(struct rk_tail *);
 /* The same, and its owner is not told. For a file that this process will not write again. */
 void rk_tail_abandon(struct rk_tail *);
 /* Writes the remaining bytes to the page cache and frees the tail, if the file has one. Waits for a write in progress.
- * RK_REQUEST_TIMED_OUT or RK_NO_SPACE, unless patient: the disk is slow or full, and the tail goes on.
+ * RK_NO_SPACE, or RK_REQUEST_TIMED_OUT unless patient: the disk is full or slow, and the tail goes on.
  * RK_KAFKA_STORAGE_ERROR: it has ended with an error, which its owner was told. */
 rk_must_use enum rk_err rk_tail_end(struct rk_file *, bool patient);
+void rk_tail_close(struct rk_file *); /* the same for a file that is given up: it ends on a full disk too */
 void rk_tail_wanted(struct rk_tail *); /* the file has a reader: directly written bytes stay in memory for a while */
 void rk_tail_preload(const struct rk_tail *, int depth); /* into the CPU's cache: the tail at depth 0, then its end */
 

@@ -238,8 +238,7 @@ st_log_prepare_close(struct st_log *l)
 {
 	if (l->hot == NULL || st_log_broken(l) || (l->hot->settled && l->sync == NULL && l->stable == l->end))
 		return false;
-	if (st_tail_before_roll(l, false) == RK_NO_SPACE) /* its sync would wait for room; the journal has the records */
-		(void)!st_tail_before_roll(l, true);
+	l->dir->buffers.stopping = true;
 	l->hot->commit.closing = true;
 	st_commit_request(l);
 	return true;

@@ -441,7 +441,7 @@ st_log_sync_wait(struct st_log *l)
 	struct list x = {0};
 
 	rk_assert(l->hot != NULL);
-	if (st_tail_before_roll(l, false) == RK_NO_SPACE)
+	if (st_tail_end(l, true) == RK_NO_SPACE)
 		return RK_NO_SPACE; /* nothing has failed */
 	enum rk_err err = take_all(l, &x);
 	if (err == RK_OK && l->sync != NULL) /* a file of that round may have failed, which no second sync reports */

@@ -161,7 +161,7 @@ roll_for(struct st_log *l, int64_t first, int64_t last)
 	int64_t base = last - l->end <= INT32_MAX ? l->end : first;
 
 	rk_assert(first >= l->end && base > st_log_active(l)->base);
-	enum rk_err err = st_tail_before_roll(l, false);
+	enum rk_err err = st_tail_end(l, false);
 	if (err != RK_OK)
 		return err;
 	st_log_retry_cut(l);

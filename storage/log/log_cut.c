@@ -456,7 +456,7 @@ succeeded(struct st_log *l)
 	rk_assert(h->count > 0);
 	if (h->count == 1) {
 		st_log_unsettle(l);
-		if (l->stable < l->end || st_tail_before_roll(l, false) != RK_OK)
+		if (l->stable < l->end || st_tail_end(l, false) != RK_OK)
 			return false;
 		if (st_with_reserve(l->dir, st_log_roll(l, l->end)) != RK_OK)
 			return false;

@@ -120,6 +120,7 @@ struct st_dir {
 		int64_t busy_until_ms;   /* tails may begin until then */
 		int64_t full_until_ms;   /* appends are refused until then */
 		bool took_reserve;       /* the journal's, which is not back yet */
+		bool stopping;           /* no buffer waits for room any more */
 	} buffers;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_bytes;          /* its greatest size */
@@ -508,7 +509,7 @@ rk_must_use enum rk_err st_log_settle(struct st_log *);
  * (RK_REQUEST_TIMED_OUT). */
 /* Appends to the active segment's write buffers. RK_NOT_FOUND: it has none now, and takes a plain write. */
 rk_must_use enum rk_err st_tail_append(struct st_log *, const uint8_t *batches, uint32_t len);
-rk_must_use enum rk_err st_tail_before_roll(struct st_log *, bool patient);
+rk_must_use enum rk_err st_tail_end(struct st_log *, bool patient); /* rk_tail_end, for the active segment */
 void st_tail_abandon(struct st_log *); /* before a deleted or broken log is freed: does not wait for the disk */
 bool st_tail_may_begin(const struct st_log *); /* it is hot */
 bool st_tail_in_use(const struct st_log *);

@@ -73,7 +73,7 @@ st_log_grow(struct st_log *l, int64_t base)
 {
 	if (l->hot->count == 0)
 		return add_segment(l, base);
-	enum rk_err err = st_tail_before_roll(l, true);
+	enum rk_err err = st_tail_end(l, true);
 	if (err == RK_OK)
 		err = st_segment_trim(l, st_log_active(l));
 	if (err == RK_OK)

@@ -33,8 +33,9 @@ has_room(struct st_dir *d)
 }
 
 /* Another program has taken the space, or a quota has. The journal's reserve is for exactly these records, so no others
- * are accepted until all buffers have had their turn. */
-static void
+ * are accepted until all buffers have had their turn. A stop cannot wait for room. It also uses the reserve for
+ * deletions, and then leaves the records to the journal. */
+static enum rk_tail_full
 on_full(void *arg)
 {
 	struct st_log *l = arg;
@@ -43,8 +44,12 @@ on_full(void *arg)
 	RK_RARE("journal: buffered records find the disk full");
 	b->busy_until_ms = 0;
 	b->full_until_ms = after_periods(l, 2);
-	b->took_reserve |= st_replay_reserve_release(l->dir);
 	st_dir_refused(l->dir);
+	if (st_replay_reserve_release(l->dir)) {
+		b->took_reserve = true;
+		return RK_TAIL_RETRY;
+	}
+	return !b->stopping ? RK_TAIL_WAIT : st_dir_spare(l->dir) ? RK_TAIL_RETRY : RK_TAIL_GIVE_UP;
 }
 
 static void
@@ -191,16 +196,11 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 }
 
 enum rk_err
-st_tail_before_roll(struct st_log *l, bool patient)
+st_tail_end(struct st_log *l, bool patient)
 {
 	struct rk_file *f = st_log_active(l)->log;
-	enum rk_err err = f == NULL ? RK_OK : rk_tail_end(f, false);
 
-	if (err == RK_OK || !patient || f->tail == NULL)
-		return err;
-	if (err == RK_NO_SPACE) /* a second failure takes the directory offline */
-		(void)st_dir_spare(l->dir);
-	return rk_tail_end(f, true);
+	return f == NULL ? RK_OK : rk_tail_end(f, patient);
 }
 
 enum rk_err
@@ -209,7 +209,7 @@ st_log_unbuffer(struct st_log *l)
 	if (st_log_env(l)->tails == NULL)
 		return RK_OK;
 	l->tail_after_ms = after_periods(l, AFTER_EARLY_ACK);
-	return l->hot == NULL ? RK_OK : st_tail_before_roll(l, false);
+	return l->hot == NULL ? RK_OK : st_tail_end(l, false);
 }
 
 void

@@ -20,7 +20,7 @@ void
 st_segment_close(struct st_segment *s)
 {
 	if (s->log != NULL) {
-		(void)!rk_tail_end(s->log, true); /* an error breaks the log */
+		rk_tail_close(s->log); /* an error breaks the log */
 		rk_file_drop(s->log);
 	}
 	s->log = NULL;

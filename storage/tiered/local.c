@@ -94,7 +94,7 @@ void
 st_log_roll_active(struct st_log *l)
 {
 	if (st_log_broken(l) || st_log_active(l)->bytes == 0 || st_log_check_end(l) != RK_OK
-	    || st_tail_before_roll(l, false) != RK_OK)
+	    || st_tail_end(l, false) != RK_OK)
 		return;
 	st_log_unsettle(l);
 	if (st_log_roll(l, l->end) == RK_OK)

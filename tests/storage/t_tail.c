@@ -494,6 +494,39 @@ START_TEST(a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal)
 }
 END_TEST
 
+/* The write in progress is slow, and then finds the disk full. */
+static void
+fill_slow_disk(void)
+{
+	shelf.w.direct_trouble = 1000000;
+	start_write();
+	ck_assert_int_eq(shelf_append(0, RECORD), RK_OK);
+	sim_disk_faults(shelf.disk)->space_bytes = 1;
+	ck_assert_int_eq(st_tail_end(shelf.at[0].log, false), RK_REQUEST_TIMED_OUT);
+}
+
+START_TEST(a_slow_and_full_disk_only_delays_a_truncation)
+{
+	fill_slow_disk();
+	ck_assert_int_eq(st_log_truncate(shelf.at[0].log, 1), RK_NO_SPACE);
+	ck_assert(!st_log_broken(shelf.at[0].log) && !st_pledge_broken(shelf.dir));
+	sim_disk_faults(shelf.disk)->space_bytes = 0;
+	ck_assert_int_eq(st_log_truncate(shelf.at[0].log, 1), RK_OK);
+}
+END_TEST
+
+START_TEST(a_stop_does_not_wait_for_room_on_a_slow_disk)
+{
+	fill_slow_disk();
+	(void)st_log_prepare_close(shelf.at[0].log);
+	shelf_rest();
+	ck_assert(st_log_broken(shelf.at[0].log) && shelf.at[0].log->sync == NULL && shelf.dir->tight);
+	sim_disk_faults(shelf.disk)->space_bytes = 0;
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
 START_TEST(a_disk_that_fills_up_gets_its_last_records_at_once)
 {
 	enum rk_err err;
@@ -535,6 +568,7 @@ main(void)
 		the_scrub_sees_buffered_records, a_hung_write_refuses_appends_past_the_limit_and_loses_nothing,
 		buffered_records_wait_for_room_on_a_full_disk, a_disk_that_fills_up_gets_its_last_records_at_once,
 		a_stop_on_a_full_disk_leaves_buffered_records_to_the_journal, buffered_records_get_the_journals_reserve,
+		a_slow_and_full_disk_only_delays_a_truncation, a_stop_does_not_wait_for_room_on_a_slow_disk,
 		after_a_failed_write_the_journal_has_the_acknowledged_records };
 
 	return claims("tail", all, rk_countof(all), begin, shelf_end);
