@@ -93,8 +93,9 @@ enum { MIRROR_KEYS = 3, GENERAL_KEYS = rk_countof(keys) - MIRROR_KEYS }; /* the 
 /* The simulator has no TLS and no config providers, and its clients rely on one listener and on their
  * dead-letter topic. The logging keys change only log lines. cl_racks.c changes min.insync.racks, and
  * cl_user_groups.c the user groups. The operator of --mirror has the mirror.* configs of topics set. cl_state.c
- * lowers the bound for client state. */
+ * lowers the bound for client state. Only the plan moves replicas. */
 static const char *const excluded[] = { "sasl.", "ssl.", "listener", "config.providers", "rookery.logging.",
+	"rookery.balance.", "rookery.maintenance.", "rookery.repair.",
 	"errors.deadletterqueue.topic.name.prefix", "errors.deadletterqueue.auto.create.topics.enable", "min.insync.racks",
 	"rookery.user.groups.", "rookery.state.max.bytes", "mirror.keep.history", "mirror.read.only" };
 
