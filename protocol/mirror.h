@@ -3,7 +3,7 @@
 #define KP_MIRROR_H
 
 /* The keys of rookery's private APIs. They are the last rows of kp_apis. */
-enum { KP_PRIVATE_KEY_MIN = 1279, KP_PRIVATE_KEYS = 13 };
+enum { KP_PRIVATE_KEY_MIN = 1279, KP_PRIVATE_KEYS = 15 };
 
 /* In an array by API key, the private keys follow Kafka's. */
 enum { KP_KAFKA_SLOTS = 128, KP_KEY_SLOTS = KP_KAFKA_SLOTS + KP_PRIVATE_KEYS };

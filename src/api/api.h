@@ -26,10 +26,14 @@ struct core;
 struct coord;
 struct coord_queues;
 struct kp_create_topics_req;
+struct kp_describe_moves_req;
+struct kp_describe_moves_res;
 struct kp_encoded;
 struct kp_field;
 struct kp_ping_req;
 struct kp_ping_res;
+struct kp_report_log_dirs_req;
+struct kp_report_log_dirs_res;
 
 enum api_fate {
 	API_NOW,    /* the answer is filled in: send it */
@@ -95,6 +99,11 @@ struct api_node {
 	void (*count_code)(struct api_call *, int16_t code, uint32_t times); /* the same for encoded entries */
 	/* Serves an authorized SyncMirror request; check is the definition that a CHECK tries. May be NULL. */
 	enum api_fate (*sync_mirror)(struct api_call *, const struct conf_mirror *check);
+	/* Serves an authorized DescribeMoves request, and returns the response's error. May be NULL. */
+	enum rk_err (*describe_moves)(struct api_call *, const struct kp_describe_moves_req *, struct kp_describe_moves_res *);
+	/* The same for ReportLogDirs, which is planned. */
+	enum rk_err (*report_log_dirs)(struct api_call *, const struct kp_report_log_dirs_req *,
+	    struct kp_report_log_dirs_res *);
 };
 
 /* What the node tells handlers about itself: one for all calls, kept current by src/node. */

@@ -28,6 +28,8 @@ struct node {
 	struct node_pings *liveness;
 	struct node_clocks *clocks;
 	struct node_active *active;
+	struct node_moves *moves;
+	struct node_dir_reports *dir_reports;
 	struct node_producer_ids *producer_ids;
 	struct node_auto_create *auto_create; /* NULL until its first use */
 	struct node_controller *controller;

@@ -229,7 +229,7 @@ cmd_init_print_replication(FILE *f, const struct cmd_init *j)
 		   "transaction.state.log.min.isr=%d\n", copies, copies, in_sync);
 	fprintf(f, "share.coordinator.state.topic.replication.factor=%d\nshare.coordinator.state.topic.min.isr=%d\n", copies,
 	    in_sync);
-	fputs("# The active controller reads this key, so give it the same value on every node.\nrookery.balance.enable=true\n", f);
+	fputs("# The active controller reads this key, so it must be equal on all nodes.\nrookery.balance.enable=true\n", f);
 }
 
 static const char *
