@@ -381,6 +381,8 @@ conf_changed(const struct conf *c, const struct conf_pair *p, uint32_t n, bool w
 		put(to, CONF_THIS_BROKER, rk_str_of(e->name), RK_STR_NULL, RK_STR_NULL);
 	for (uint32_t i = 0; i < n; i++)
 		put(to, CONF_THIS_BROKER, p[i].name, p[i].value, find(c, p[i].value, a, &found, &why) ? found : RK_STR_NULL);
+	memcpy(to->listener, c->listener, sizeof to->listener);
+	to->listener_count = c->listener_count;
 	return to;
 }
 

@@ -319,7 +319,7 @@ static enum core_resource
 resource_of(enum core_problem_kind kind)
 {
 	if (kind == CORE_CONTROLLER_CLONED || kind == CORE_VOTER_MOVED || kind == CORE_CONTROLLER_ADDRESS
-	    || kind == CORE_BROKER_ADDRESS)
+	    || kind == CORE_BROKER_ADDRESS || kind == CORE_CERTIFICATE_REFUSED || kind == CORE_LISTENER_FAILED)
 		return CORE_ON_CLUSTER;
 	return kind == CORE_POLL_TIMEOUT ? CORE_ON_GROUP : CORE_ON_TOPIC;
 }

@@ -296,6 +296,29 @@ core_problems_free(struct core *c)
 			drop(&c->problems.first[kind]);
 }
 
+void
+core_problems_set_tls(struct core *c, const struct conf_tls_status *status, uint32_t count)
+{
+	c->problems.tls = status;
+	c->problems.tls_count = count;
+	while (c->problems.first[CORE_CERTIFICATE_REFUSED] != NULL)
+		drop(&c->problems.first[CORE_CERTIFICATE_REFUSED]);
+	for (const struct conf_tls_status *s = status; s < status + count; s++) {
+		struct core_problem *x = s->refusal[0] == '\0' ? NULL
+		    : core_problem_note(c, CORE_CERTIFICATE_REFUSED, rk_str_of(s->listener), -1, RK_STR_NULL, INT64_MAX);
+		if (x != NULL)
+			core_problem_open(c, x, "Listener %s keeps its previous key store and trust store, because %s", s->listener,
+			    s->refusal);
+	}
+}
+
+const struct conf_tls_status *
+core_problems_tls(const struct core *c, uint32_t *count)
+{
+	*count = c->problems.tls_count;
+	return c->problems.tls;
+}
+
 /* --- problems of partitions */
 
 void

@@ -11,6 +11,7 @@
 #ifndef CORE_PROBLEMS_H
 #define CORE_PROBLEMS_H
 #include "base/say.h"
+#include "src/config/network/tls_status.h"
 #include "src/core/core.h"
 
 enum core_problem_kind {
@@ -40,6 +41,8 @@ struct core_problems {
 	struct core_problem *first[CORE_PROBLEM_KINDS];
 	struct rk_say_limits lines[CORE_PROBLEM_KINDS];
 	struct core_outcomes *outcomes; /* NULL until the first failure */
+	const struct conf_tls_status *tls;
+	uint32_t tls_count;
 };
 
 /* An entry is identified by its kind, name, partition and who, which may be empty. NULL: there is none. */
@@ -63,6 +66,10 @@ const struct core_problem *core_problem_explaining(const struct core *, enum cor
     enum rk_err);
 const char *core_problem_name(enum core_problem_kind);
 void core_problems_free(struct core *);
+
+/* The stores in use, which must outlive the core. Each refusal is a CERTIFICATE_REFUSED until the next call. */
+void core_problems_set_tls(struct core *, const struct conf_tls_status *, uint32_t count);
+const struct conf_tls_status *core_problems_tls(const struct core *, uint32_t *count);
 
 /* --- problems of partitions */
 

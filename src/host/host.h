@@ -7,6 +7,7 @@
 #ifndef HOST_H
 #define HOST_H
 #include "base/say.h"
+#include "src/config/network/tls_status.h"
 #include "src/node/node.h"
 
 struct host_world;
@@ -64,11 +65,16 @@ struct host_secured {
 	const char *name;     /* for people */
 	const char *listener; /* whose keys of server.properties hold */
 	bool dials, logins;   /* it is for connections of ours; clients log in besides */
-	uint64_t stamp;       /* of all texts and files it was made of */
+	bool between_nodes;   /* nodes connect to each other with it */
+	bool refused;         /* its stores have changed, and the new ones are not in use */
+	uint64_t stamp;       /* of all texts and files, when they were last read */
+	int64_t loaded_ms;    /* when its stores were last replaced */
 	int64_t warned_day;
 };
+enum { HOST_SECURED_MAX = 32 + 2 };
 struct host_secure {
-	struct host_secured at[32 + 2];
+	struct host_secured at[HOST_SECURED_MAX];
+	struct conf_tls_status status[HOST_SECURED_MAX]; /* of each */
 	uint32_t count;
 	int64_t look_ms;  /* when files are looked at next */
 	uint32_t changes; /* of the configuration, that were looked at */

@@ -16,6 +16,12 @@ struct node_health_host {
 };
 void node_health_set_host(struct node *, struct node_health_host);
 
+/* Reports these stores in DescribeProblems, and each refusal as a problem. The array must outlive the node. */
+struct conf_tls_status;
+void node_health_set_tls(struct node *, const struct conf_tls_status *, uint32_t count);
+/* When another node last denied a request of this node; 0: never. */
+int64_t node_health_denied_ms(const struct node *);
+
 /* NULL if the node serves clients, otherwise the reason, valid until the next call. node_why covers only the startup
  * and a full disk; this adds the failures of a running node. */
 const char *node_health_why(const struct node *);

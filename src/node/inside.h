@@ -87,6 +87,7 @@ struct node {
 	uint64_t connections;     /* open */
 	uint64_t requests;
 	struct rk_say_limit odd_frames, full_disk, own_logins, late_requests;
+	int64_t denied_ms;        /* when another node last denied a request of ours; 0: never */
 	struct rk_say_limits refused_logins;
 	struct node_logins *logins; /* count.c */
 	struct node_calls *calls;   /* NULL: none was counted */

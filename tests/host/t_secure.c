@@ -1,4 +1,5 @@
 /* t_secure.c - TLS as server.properties asks for it, and keys that change while the server runs. */
+#include <openssl/x509v3.h>
 #include <signal.h>
 #include "src/host/tls/tls.h"
 #include "tests/host/tls_help.h"
@@ -6,7 +7,8 @@
 static struct id authority, first, second;
 static struct host_settings h;
 static struct host_options options;
-static const char *store;
+static const char *store, *subjects = "ssl.allow.dn.changes=false";
+extern int64_t no_page_denied_ms;
 static char text[8][300];
 
 static struct conf *
@@ -15,7 +17,7 @@ configured(const char *more)
 	const char *pair[] = { "process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@localhost:9093",
 		"listeners=SECURE://127.0.0.1:9092,LOGIN://127.0.0.1:9094,CONTROLLER://127.0.0.1:9093",
 		"controller.listener.names=CONTROLLER", "inter.broker.listener.name=SECURE",
-		"listener.security.protocol.map=SECURE:SSL,LOGIN:SASL_SSL,CONTROLLER:PLAINTEXT", text[0], text[1], more };
+		"listener.security.protocol.map=SECURE:SSL,LOGIN:SASL_SSL,CONTROLLER:PLAINTEXT", text[0], text[1], subjects, more };
 	struct rk_arena a;
 	struct conf_notes notes = { .arena = &a };
 
@@ -34,7 +36,7 @@ setup(void)
 {
 	authority = id_new("CN=authority", NULL, 0, 100, NULL);
 	first = id_new("CN=first", "DNS:localhost,IP:127.0.0.1", 0, 40, &authority);
-	second = id_new("CN=second", "DNS:localhost", 0, 5, &authority);
+	second = id_new("CN=second", "DNS:localhost,IP:127.0.0.1", 0, 5, &authority);
 	store = id_file(&first, true);
 	client_secure(NULL, &authority);
 	rk_say_to(keep_line, NULL, RK_INFO);
@@ -149,34 +151,142 @@ changes(void)
 
 START_TEST(new_keys_are_noticed_and_bad_ones_refused)
 {
+	subjects = "ssl.allow.dn.changes=true";
 	run(changes);
 }
 END_TEST
 
+/* A node without sockets. */
+static struct host_world *
+running(const char *more, bool serving)
+{
+	static struct host_world w;
+
+	w = (struct host_world){ .opt.secure = &h.secure, .opt.conf = configured(more), .now_ms = 1000, .serving = serving };
+	rk_list_init(&w.kept);
+	rk_list_init(&w.reaching);
+	ck_assert(host_settings_of(&h, w.opt.conf) && host_settings_secure(&h, w.opt.conf));
+	return &w;
+}
+
+static void
+end(struct host_world *w)
+{
+	host_settings_free(&h);
+	conf_free(w->opt.conf);
+}
+
+/* The stored key store need not continue the one in the file, which the node never serves with. */
 START_TEST(a_dynamic_change_acts_at_once)
 {
-	struct conf *c = configured("ssl.client.auth=none");
-	struct host_world w = { .opt.secure = &h.secure, .opt.conf = c, .now_ms = 1000 };
+	struct host_world *w = running("ssl.client.auth=none", false);
 	const char *path = id_file(&second, true);
 	struct rk_str why;
 	struct rk_arena a;
 
 	rk_arena_init(&a, 1 << 20);
-	ck_assert(host_settings_of(&h, c) && host_settings_secure(&h, c));
-	SSL_CTX *first_ctx = h.secure.at[0].tls->ctx;
-	host_secure_look(&w);
-	ck_assert_int_eq(host_secure_next_ms(&w), 61000);
-	ck_assert_int_eq(conf_set_dynamic(c, CONF_THIS_BROKER, rk_lit("listener.name.secure.ssl.keystore.location"),
+	host_secure_look(w);
+	ck_assert_int_eq(host_secure_next_ms(w), 61000);
+	ck_assert_int_eq(conf_set_dynamic(w->opt.conf, CONF_THIS_BROKER, rk_lit("listener.name.secure.ssl.keystore.location"),
 		rk_str_of(path), &a, &why), RK_OK);
-	ck_assert_int_eq(host_secure_next_ms(&w), 0);
-	host_secure_look(&w);
-	ck_assert_int_eq(host_secure_next_ms(&w), 61000);
-	ck_assert(h.secure.at[0].tls->ctx != first_ctx);
+	ck_assert_int_eq(host_secure_next_ms(w), 0);
+	host_secure_look(w);
+	ck_assert_int_eq(host_secure_next_ms(w), 61000);
 	ck_assert_int_eq(X509_cmp(SSL_CTX_get0_certificate(h.secure.at[0].tls->ctx), second.cert), 0);
 	ck_assert_int_eq(X509_cmp(SSL_CTX_get0_certificate(h.secure.at[1].tls->ctx), first.cert), 0);
-	host_settings_free(&h);
-	conf_free(c);
+	end(w);
 	rk_arena_free(&a);
+	ids_end();
+}
+END_TEST
+
+/* Replaces the key store. Returns "" if all listeners use it, or the reason if none does. */
+static const char *
+reloaded(struct host_world *w, struct id id)
+{
+	const char *why = "";
+	uint32_t users = 0;
+
+	put(id_file(&id, true));
+	host_secure_look(w);
+	for (uint32_t i = 0; i < h.secure.count; i++) {
+		users += X509_cmp(SSL_CTX_get0_certificate(h.secure.at[i].tls->ctx), id.cert) == 0;
+		why = why[0] != '\0' ? why : h.secure.status[i].refusal;
+	}
+	ck_assert_uint_eq(users, why[0] == '\0' ? h.secure.count : 0);
+	return why;
+}
+
+#define NAMES "DNS:localhost,IP:127.0.0.1"
+#define REFUSED(w, id, text) ck_assert_msg(strstr(reloaded(w, id), text) != NULL, "%s", last_line)
+
+static struct id
+for_servers_only(void)
+{
+	struct id id = id_new("CN=first", NAMES, 0, 9, &authority);
+	X509_EXTENSION *e = X509V3_EXT_conf_nid(NULL, NULL, NID_ext_key_usage, "serverAuth");
+
+	ck_assert(X509_add_ext(id.cert, e, -1) == 1 && X509_sign(id.cert, authority.key, EVP_sha256()) > 0);
+	X509_EXTENSION_free(e);
+	return id;
+}
+
+START_TEST(a_worse_certificate_replaces_the_working_one_nowhere)
+{
+	struct host_world *w = running("ssl.client.auth=required", true);
+
+	REFUSED(w, id_new("CN=first", NAMES, -9, -1, &authority), "expired on");
+	REFUSED(w, id_new("CN=first", NAMES, 1, 9, &authority), "is not valid before");
+	REFUSED(w, id_new("CN=first", NAMES, 0, 9, NULL), "not in the trust store");
+	REFUSED(w, for_servers_only(), "does not allow client authentication");
+	REFUSED(w, id_new("CN=first", "DNS:elsewhere", 0, 9, &authority), "not valid for the advertised host 127.0.0.1");
+	REFUSED(w, second, "ssl.allow.dn.changes");
+	ck_assert_str_eq(reloaded(w, id_new("CN=first", NAMES, 0, 9, &authority)), "");
+	end(w);
+	w = running("ssl.client.auth=none", true);
+	ck_assert_str_eq(reloaded(w, for_servers_only()), "");
+	end(w);
+	ids_end();
+}
+END_TEST
+
+START_TEST(a_certificate_that_does_not_work_can_be_corrected)
+{
+	struct id elsewhere = id_new("CN=elsewhere", "DNS:elsewhere", 0, 9, &authority);
+
+	store = id_file(&elsewhere, true);
+	struct host_world *w = running("ssl.client.auth=required", true);
+	ck_assert_str_eq(reloaded(w, id_new("CN=elsewhere", "DNS:elsewhere", 0, 20, &authority)), ""); /* it is no worse */
+	ck_assert_str_eq(reloaded(w, second), "");
+	REFUSED(w, first, "ssl.allow.dn.changes");
+	no_page_denied_ms = w->now_ms += 1000;
+	ck_assert_str_eq(reloaded(w, first), "");
+	REFUSED(w, second, "ssl.allow.dn.changes"); /* the denial was about the previous one */
+	end(w);
+	ids_end();
+}
+END_TEST
+
+static void
+trust(const struct id *one, const struct id *other)
+{
+	FILE *f = fopen(strchr(text[1], '=') + 1, "w");
+
+	ck_assert(f != NULL && PEM_write_X509(f, one->cert) == 1 && PEM_write_X509(f, other->cert) == 1 && fclose(f) == 0);
+}
+
+START_TEST(another_authority_needs_a_trust_store_with_both)
+{
+	struct id next = id_new("CN=next", NULL, 0, 100, NULL), renewed = id_new("CN=first", NAMES, 0, 9, &next);
+	struct host_world *w = running("ssl.client.auth=required", true);
+
+	trust(&next, &next);
+	host_secure_look(w);
+	ck_assert_ptr_nonnull(strstr(h.secure.status[0].refusal, "not in the trust store"));
+	REFUSED(w, renewed, "first let all nodes trust both authorities");
+	trust(&authority, &next);
+	ck_assert_str_eq(reloaded(w, renewed), "");
+	end(w);
 	ids_end();
 }
 END_TEST
@@ -199,25 +309,26 @@ fit(struct host_world *w, const char *path, const char *more)
 
 START_TEST(a_new_certificate_keeps_the_names_of_the_old_one)
 {
-	struct conf *c = configured("ssl.client.auth=none");
-	struct host_world w = { .opt.secure = &h.secure, .opt.conf = c };
+	struct host_world *w = running("ssl.client.auth=none", true);
 	struct id more = id_new("CN=FIRST", "IP:127.0.0.1,DNS:new,DNS:localhost", 0, 9, &authority),
-		  less = id_new("CN=first", "DNS:localhost", 0, 9, &authority),
-		  alien = id_new("CN=first", "DNS:localhost,IP:127.0.0.1", 0, 9, NULL);
+		  less = id_new("CN=first", "IP:127.0.0.1", 0, 9, &authority), alien = id_new("CN=first", NAMES, 0, 9, NULL);
 
-	ck_assert(host_settings_of(&h, c) && host_settings_secure(&h, c));
-	ck_assert_str_eq(fit(&w, store, ""), "");
-	ck_assert_str_eq(fit(&w, id_file(&more, true), ""), "");
-	ck_assert_str_eq(fit(&w, id_file(&alien, true), ""), ""); /* only brokers have to trust each other */
-	ck_assert_str_eq(fit(&w, id_file(&second, true), ""), "listener LOGIN: the new certificate's distinguished name is "
+	ck_assert_str_eq(fit(w, store, ""), "");
+	ck_assert_str_eq(fit(w, id_file(&more, true), ""), "");
+	ck_assert_ptr_nonnull(strstr(fit(w, id_file(&alien, true), ""), "not in the trust store"));
+	ck_assert_str_eq(fit(w, id_file(&second, true), ""), "listener LOGIN: the new certificate's distinguished name is "
 		"CN=second, but the current one's is CN=first (ssl.allow.dn.changes)");
-	ck_assert_str_eq(fit(&w, id_file(&less, true), ""), "listener LOGIN: the new certificate lacks a subject alternative "
-		"name of the current one, IP Address:127.0.0.1 (ssl.allow.san.changes)");
-	ck_assert_str_eq(fit(&w, id_file(&less, true), "listener.name.login.ssl.allow.san.changes"), "");
-	ck_assert_ptr_nonnull(strstr(fit(&w, "/nonexistent", ""), "No such file or directory"));
+	ck_assert_str_eq(fit(w, id_file(&less, true), ""), "listener LOGIN: the new certificate lacks a subject alternative "
+		"name of the current one, DNS:localhost (ssl.allow.san.changes)");
+	ck_assert_str_eq(fit(w, id_file(&less, true), "listener.name.login.ssl.allow.san.changes"), "");
+	ck_assert_ptr_nonnull(strstr(fit(w, "/nonexistent", ""), "No such file or directory"));
 	ck_assert_int_eq(X509_cmp(SSL_CTX_get0_certificate(h.secure.at[1].tls->ctx), first.cert), 0);
-	host_settings_free(&h);
-	conf_free(c);
+	end(w);
+	snprintf(text[2], sizeof text[2], "listener.name.login.ssl.keystore.location=%s", id_file(&alien, true));
+	w = running(text[2], true); /* a listener for clients whose authority the node has never known */
+	alien = id_new("CN=first", NAMES, 0, 20, NULL);
+	ck_assert_str_eq(fit(w, id_file(&alien, true), ""), "");
+	end(w);
 	ids_end();
 }
 END_TEST
@@ -272,6 +383,7 @@ START_TEST(a_certificate_for_another_name_is_told_before_anybody_refuses_it)
 	ck_assert(!host_tls_is_for(h.secure.at[0].tls, "127.0.0.2") && !host_tls_is_for(h.secure.at[0].tls, "local"));
 	host_settings_free(&h);
 	conf_free(c);
+	second = id_new("CN=second", "DNS:localhost", 0, 5, &authority);
 	store = id_file(&second, true);
 	c = configured("ssl.client.auth=none");
 	ck_assert(host_settings_of(&h, c) && host_settings_secure(&h, c));
@@ -298,6 +410,9 @@ main(void)
 	tcase_add_checked_fixture(t, setup, NULL);
 	tcase_add_test(t, new_keys_are_noticed_and_bad_ones_refused);
 	tcase_add_test(t, a_dynamic_change_acts_at_once);
+	tcase_add_test(t, a_worse_certificate_replaces_the_working_one_nowhere);
+	tcase_add_test(t, a_certificate_that_does_not_work_can_be_corrected);
+	tcase_add_test(t, another_authority_needs_a_trust_store_with_both);
 	tcase_add_test(t, a_new_certificate_keeps_the_names_of_the_old_one);
 	tcase_add_test(t, every_listener_has_its_own_rules);
 	tcase_add_test(t, a_certificate_for_another_name_is_told_before_anybody_refuses_it);

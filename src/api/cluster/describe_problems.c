@@ -111,6 +111,19 @@ add_offsets(struct api_call *c, struct rk_str group, struct kp_describe_problems
 	res->offsets.len = kept;
 }
 
+static void
+add_tls(struct api_call *c, struct kp_describe_problems_res *res)
+{
+	uint32_t count;
+	const struct conf_tls_status *s = core_problems_tls(c->shared->core, &count);
+
+	res->tls.at = count == 0 ? NULL : rk_arena_get(&c->arena, count, sizeof *res->tls.at);
+	for (uint32_t i = 0; res->tls.at != NULL && i < count; i++)
+		res->tls.at[res->tls.len++] = (struct kp_describe_problems_res_tls){ .listener = copy(c, s[i].listener),
+			.between_nodes = s[i].between_nodes, .certificate = copy(c, s[i].certificate), .trust = copy(c, s[i].trust),
+			.issuer = copy(c, s[i].issuer) };
+}
+
 enum api_fate
 api_describe_problems(struct api_call *c, const struct kp_describe_problems_req *q,
     struct kp_describe_problems_res *res)
@@ -127,6 +140,7 @@ api_describe_problems(struct api_call *c, const struct kp_describe_problems_req 
 		res->failed_fetches += (int64_t)t->counts.failed_fetch;
 	}
 	core_findings_each(core, add_finding, c);
+	add_tls(c, res);
 	for (uint32_t i = 0; i < core_dirs(core); i++)
 		add_set_aside(c, core_dir(core, i));
 	if (q->group_id.len >= 0 && !c->controller && c->shared->groups != NULL)

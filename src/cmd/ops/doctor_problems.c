@@ -222,6 +222,13 @@ advise_clone(const struct report *r)
 }
 
 static void
+advise_certificate(const struct report *r)
+{
+	cmd_doctor_on(r->d, r->host, "correct or restore the files in ssl.keystore.location and ssl.truststore.location; "
+	    "systemctl reload rookery. Do not restart the node first: it would use the refused files");
+}
+
+static void
 advise_set_aside(const struct report *r)
 {
 	cmd_doctor_on(r->d, r->host, "find %s -name '*.cut' -o -name '*-stray'  # lists them. Recover what you need as in "
@@ -297,6 +304,7 @@ static const struct kind {
 	{ "transaction_timeout", advise_transaction_timeout, false, true },
 	{ "topic_missing", advise_missing, false, true },
 	{ "controller_cloned", advise_clone, false, false },
+	{ "certificate_refused", advise_certificate, false, false },
 	{ "set_aside", advise_set_aside, false, false },
 	{ "requests_failing", advise_outcome, true, false },
 	{ "requests_rejected", advise_outcome, false, true },

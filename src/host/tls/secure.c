@@ -1,15 +1,16 @@
 /* secure.c - all TLS of a node: which keys of server.properties hold where, and keys that change while it runs.
  *
  * Each listener that speaks TLS has a struct host_tls, and so has the way to brokers and to controllers. Their files
- * are looked at once a minute, and at once after SIGHUP or a dynamic change of the configuration. What is new and good
- * is what connections get from then on. What is bad is said once, and the old stays. */
+ * are looked at once a minute, and at once after SIGHUP or a dynamic change of the configuration. succession.h decides
+ * whether changed stores replace the current ones. Refused stores are logged once, and tried again at every look. */
 #include <event2/buffer.h>
 #include <sys/stat.h>
 #include "base/formats/metric_text.h"
 #include "src/config/guard.h"
-#include "src/host/tls/tls.h"
+#include "src/host/tls/succession.h"
+#include "src/node/health.h"
 
-enum { LOOK_MS = 60000, DAY_S = 86400, SOON_DAYS = 14 };
+enum { LOOK_MS = 60000, DAY_S = 86400, SOON_DAYS = 14, DENIAL_LASTS_MS = 60000 };
 
 static const struct {
 	const char *key;
@@ -137,24 +138,6 @@ host_secure_warn(struct host_secure *s, int64_t wall_ms)
 		warn(&s->at[i], wall_ms);
 }
 
-/* Whoever comes looks for the name that he dialled, nodes too. */
-static void
-look_at_name(const struct host_secured *one, const struct host_tls_rules *r, const struct conf *c, struct report *to)
-{
-	if (one->dials || r->identification == NULL || r->identification[0] == '\0')
-		return;
-	for (uint32_t i = 0; i < c->listener_count; i++) {
-		const char *host = c->listener[i].advertised_host;
-		if (host == NULL || host[0] == '\0' || strcmp(c->listener[i].name, one->listener) != 0
-		    || host_tls_is_for(one->tls, host))
-			continue;
-		report(to, RK_WARN, "Listener %s advertises the host %s, which is not among its certificate's subject alternative "
-		    "names (SAN), so hostname verification will fail. Use a certificate with that name, or correct "
-		    "advertised.listeners.",
-			one->listener, host);
-	}
-}
-
 /* A node cannot see its clients' certificates before they connect, so it states the difference from Kafka. */
 static void
 mention_weak_clients(const struct host_tls_rules *r, struct report *to)
@@ -174,7 +157,8 @@ add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, 
 
 	rk_assert(s->count < rk_countof(s->at));
 	*one = (struct host_secured){ .listener = l->name, .logins = l->protocol == CONF_SASL_SSL, .dials = dials,
-		.name = !dials ? l->name : l->is_controller ? "to controllers" : "to brokers" };
+		.name = !dials ? l->name : l->is_controller ? "to controllers" : "to brokers",
+		.between_nodes = dials || l->is_controller || l->is_inter_broker };
 	rules_of(c, one, to, &r);
 	one->stamp = stamp_of(&r);
 	one->tls = host_tls_new(&r, why, sizeof why);
@@ -183,7 +167,8 @@ add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, 
 		    why);
 		return false;
 	}
-	look_at_name(one, &r, c, to);
+	s->status[s->count] = (struct conf_tls_status){ .listener = l->name, .between_nodes = one->between_nodes };
+	host_tls_describe(one->tls, &s->status[s->count]);
 	mention_weak_clients(&r, to);
 	s->count++;
 	return true;
@@ -195,17 +180,28 @@ is_tls(const struct conf_listener *l)
 	return l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL;
 }
 
-/* A cluster whose brokers refuse each other is noticed late: so this one tries itself, as Kafka's do. */
+/* At the start there is nothing to fall back on, so a flaw is only a warning. As in Kafka, the exception is a broker
+ * that could not connect to itself, because a cluster whose brokers refuse each other is noticed late. */
 static bool
-brokers_meet(const struct host_secure *s, const struct host_secured *ours, struct report *to)
+report_flaws(const struct host_secure *s, const struct conf *c, struct report *to)
 {
-	char why[600];
+	char why[HOST_TLS_CAUSE];
 
-	for (uint32_t i = 0; i < s->count; i++)
-		if (!s->at[i].dials && strcmp(s->at[i].listener, ours->listener) == 0
-		    && !host_tls_meet(ours->tls, s->at[i].tls, why, sizeof why)) {
+	for (const struct host_secured *one = s->at; one < s->at + s->count; one++) {
+		enum host_flaw flaw = host_first_flaw(s, one, c, why);
+		const char *host = host_verified_name(one, c);
+		if (flaw != HOST_NO_FLAW && flaw != HOST_EXPIRED && flaw != HOST_WRONG_NAME) /* those have their own lines */
+			report(to, RK_WARN, "Listener %s: %s", one->listener, why);
+		if (host != NULL && !host_tls_is_for(one->tls, host))
+			report(to, RK_WARN, "Listener %s advertises the host %s, which is not among its certificate's subject "
+			    "alternative names (SAN), so hostname verification will fail. Use a certificate with that name, or correct "
+			    "advertised.listeners.", one->listener, host);
+	}
+	struct conf_listener l;
+	for (const struct host_secured *one = s->at; one < s->at + s->count && conf_reaches(c, false, &l); one++)
+		if (strcmp(one->listener, l.name) == 0 && host_has_flaw(s, one, c, HOST_NO_HANDSHAKE, why)) {
 			report(to, RK_ERROR, "Brokers could not connect to each other with the TLS configuration of listener %s: %s",
-			    ours->listener, why);
+			    one->listener, why);
 			return false;
 		}
 	return true;
@@ -232,10 +228,8 @@ add_all(struct host_settings *s, const struct conf *c, struct report *out)
 		if (!add(all, c, &l, true, out))
 			return false;
 		s->options.line[to] = &all->at[all->count - 1].tls->line;
-		if (to == RK_TO_BROKER && !brokers_meet(all, &all->at[all->count - 1], out))
-			return false;
 	}
-	return true;
+	return report_flaws(all, c, out);
 }
 
 bool
@@ -262,77 +256,97 @@ host_settings_free(struct host_settings *s)
 		host_tls_free(s->secure.at[--s->secure.count].tls);
 }
 
-static void
-look(struct host_secured *one, const struct conf *c, int64_t wall_ms, struct report *to)
-{
-	struct host_tls_rules r;
-	char why[600];
-
-	rules_of(c, one, to, &r);
-	uint64_t stamp = stamp_of(&r);
-	if (stamp != one->stamp && host_tls_renew(one->tls, &r, why, sizeof why)) {
-		rk_say(RK_INFO, "Reloaded the TLS configuration %s%s. New connections use it.",
-		    one->dials ? "for connections " : "of listener ", r.name);
-		look_at_name(one, &r, c, to);
-	} else if (stamp != one->stamp) {
-		conf_conceal(c, why, sizeof why);
-		rk_say(RK_ERROR, "Failed to reload the TLS configuration %s%s, so the previous one stays in use: %s",
-		    one->dials ? "for connections " : "of listener ", r.name, why);
-	}
-	one->stamp = stamp;
-	warn(one, wall_ms);
-}
-
+/* Not before the node has served, because it starts with the stores of its file and then finds its dynamic configs. Nor
+ * while other nodes deny it, because the cure may be another subject. */
 static bool
-is_true(const struct conf *c, const struct host_secured *one, const char *key)
+is_proven(const struct host_world *w)
 {
-	const struct conf_listener l = { .name = one->listener };
-	const char *text = conf_listener_value(c, &l, NULL, key);
+	const struct host_secure *s = w->opt.secure;
+	int64_t denied_ms = node_health_denied_ms(w->node);
 
-	return text != NULL && strcasecmp(text, "true") == 0;
-}
-
-/* Brokers restart one after the other: those with the old keys and those with the new have to understand each other. */
-static bool
-meets_old(const struct host_secure *s, const struct host_secured *one, const struct host_tls *fresh, char *why,
-    size_t why_size)
-{
-	for (uint32_t i = 0; i < s->count; i++) {
-		const struct host_secured *other = &s->at[i];
-		if (other->dials == one->dials || strcmp(other->listener, one->listener) != 0)
-			continue;
-		if (!host_tls_meet(one->dials ? fresh : other->tls, one->dials ? other->tls : fresh, why, why_size))
+	for (const struct host_secured *one = s->at; one < s->at + s->count; one++)
+		if (one->dials && denied_ms > rk_max(one->loaded_ms, w->now_ms - DENIAL_LASTS_MS))
 			return false;
-	}
-	return true;
+	return w->serving;
 }
 
-/* One end of it with other keys, for a moment. */
-static bool
-fits(const struct host_secure *s, const struct host_secured *one, const struct conf *c, char *why, size_t why_size)
+/* Loads the stores that have changed, and with again also those that were refused, and judges them. */
+static void
+propose(const struct host_world *w, const struct conf *c, bool again, struct report *to,
+    struct host_successor next[HOST_SECURED_MAX])
 {
+	const struct host_secure *s = w->opt.secure;
 	struct host_tls_rules r;
 
-	rules_of(c, one, NULL, &r);
-	if (stamp_of(&r) == one->stamp)
-		return true;
-	struct host_tls *fresh = host_tls_new(&r, why, why_size);
-	bool good = fresh != NULL && host_tls_heir(one->tls, fresh, is_true(c, one, "ssl.allow.dn.changes"),
-	    is_true(c, one, "ssl.allow.san.changes"), why, why_size) && meets_old(s, one, fresh, why, why_size);
-	host_tls_free(fresh);
-	return good;
+	for (uint32_t i = 0; i < s->count; i++) {
+		rules_of(c, &s->at[i], to, &r);
+		next[i] = (struct host_successor){ .stamp = stamp_of(&r) };
+		if (next[i].stamp == s->at[i].stamp)
+			r.warn = NULL; /* its warnings have been logged */
+		if (next[i].stamp == s->at[i].stamp && !(again && s->at[i].refused))
+			continue;
+		next[i].tls = host_tls_new(&r, next[i].why, sizeof next[i].why);
+		next[i].refused = next[i].tls == NULL;
+	}
+	host_judge_successors(s, c, is_proven(w), next);
 }
 
 struct rk_str
 host_secure_fit(struct rk_env *e, const struct conf *c, struct rk_arena *a)
 {
 	const struct host_secure *s = host_of(e)->opt.secure;
-	char why[600];
+	struct host_successor next[HOST_SECURED_MAX];
+	struct rk_str why = RK_STR_NULL;
 
-	for (uint32_t i = 0; s != NULL && i < s->count; i++)
-		if (!fits(s, &s->at[i], c, why, sizeof why))
-			return rk_arena_print(a, "listener %s: %s", s->at[i].listener, why);
-	return RK_STR_NULL;
+	if (s == NULL)
+		return why;
+	propose(host_of(e), c, false, NULL, next);
+	for (uint32_t i = 0; i < s->count; i++) {
+		if (why.len < 0 && next[i].refused && next[i].why[0] != '\0')
+			why = rk_arena_print(a, "listener %s: %s", s->at[i].listener, next[i].why);
+		host_tls_free(next[i].tls);
+	}
+	return why;
+}
+
+static void
+close_all_on(struct rk_list *conns, const struct host_line *line, const char *why)
+{
+	rk_list_each_safe(conns, m, after) {
+		struct host_conn *c = rk_of(m, struct host_conn, lru);
+		if (c->line == line)
+			host_conn_kill(c, RK_DEBUG, why);
+	}
+}
+
+/* Other nodes authorize a connection by the subject with which it began, so only a new subject ends it. */
+static void
+replace(struct host_world *w, struct host_secured *one, struct conf_tls_status *status, struct host_tls *fresh)
+{
+	static const char outdated[] = "this node's certificate has a new subject";
+	char why[HOST_TLS_CAUSE];
+	bool reconnects = one->dials && !host_tls_keeps_subject(one->tls, fresh, why);
+
+	host_tls_describe(fresh, status);
+	host_tls_adopt(one->tls, fresh);
+	one->loaded_ms = w->now_ms;
+	rk_say(RK_INFO, "Reloaded the TLS configuration %s%s. New connections use it.",
+	    one->dials ? "for connections " : "of listener ", one->name);
+	if (!reconnects)
+		return;
+	close_all_on(&w->kept, &one->tls->line, outdated);
+	close_all_on(&w->reaching, &one->tls->line, outdated);
+}
+
+static void
+refuse(const struct host_world *w, const struct host_secured *one, struct conf_tls_status *status,
+    struct host_successor *next)
+{
+	conf_conceal(w->opt.conf, next->why, sizeof next->why);
+	if (next->why[0] != '\0' && (next->stamp != one->stamp || strcmp(status->refusal, next->why) != 0))
+		rk_say(RK_ERROR, "Failed to reload the TLS configuration %s%s, so the previous one stays in use: %s",
+		    one->dials ? "for connections " : "of listener ", one->name, next->why);
+	host_tls_free(next->tls);
 }
 
 void
@@ -340,17 +354,28 @@ host_secure_look(struct host_world *w)
 {
 	struct host_secure *s = w->opt.secure;
 	struct report to = { .conf = w->opt.conf };
+	struct host_successor next[HOST_SECURED_MAX];
 
 	if (s == NULL || s->count == 0 || w->opt.conf == NULL)
 		return;
 	s->look_ms = w->now_ms + LOOK_MS;
 	s->changes = w->opt.conf->changes;
+	propose(w, w->opt.conf, true, &to, next);
 	for (uint32_t i = 0; i < s->count; i++) {
-		look(&s->at[i], w->opt.conf, w->wall_ms, &to);
-		int64_t left_ms = (s->at[i].tls->ends_s + 1) * 1000 - w->wall_ms; /* an expiry is logged when it happens */
+		struct host_secured *one = &s->at[i];
+		if (next[i].refused)
+			refuse(w, one, &s->status[i], &next[i]);
+		else if (next[i].tls != NULL)
+			replace(w, one, &s->status[i], next[i].tls);
+		snprintf(s->status[i].refusal, sizeof s->status[i].refusal, "%s", next[i].refused ? next[i].why : "");
+		one->refused = next[i].refused;
+		one->stamp = next[i].stamp;
+		warn(one, w->wall_ms);
+		int64_t left_ms = (one->tls->ends_s + 1) * 1000 - w->wall_ms; /* an expiry is logged when it happens */
 		if (left_ms > 0)
 			s->look_ms = rk_min(s->look_ms, w->now_ms + left_ms);
 	}
+	node_health_set_tls(w->node, s->status, s->count);
 }
 
 int64_t

@@ -211,8 +211,10 @@ keep_session(struct host_conn *c, struct tls *t)
 {
 	if (host_of(c->conn.env)->porter != NULL)
 		return; /* only the core may use the kept sessions */
-	if (t->session != NULL)
+	if (t->session != NULL && SSL_get_SSL_CTX(t->ssl) == tls_of(c)->ctx)
 		host_tls_keep(tls_of(c), c->peer, t->session);
+	else
+		SSL_SESSION_free(t->session); /* to resume it would be to authenticate with the replaced certificate */
 	t->session = NULL;
 }
 
@@ -675,39 +677,47 @@ host_tls_meet(const struct host_tls *dials, const struct host_tls *listens, char
 	return good;
 }
 
-bool
-host_tls_renew(struct host_tls *of, const struct host_tls_rules *r, char *why, size_t why_size)
-{
-	int64_t ends_s;
-	SSL_CTX *fresh = host_tls_context(r, &ends_s, why, why_size);
-
-	if (fresh == NULL)
-		return false;
-	if (of->dials) {
-		SSL_CTX_set_session_cache_mode(fresh, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
-		SSL_CTX_sess_set_new_cb(fresh, ticket);
-	}
-	SSL_CTX_free(of->ctx);
-	host_tls_forget(of);
-	of->ctx = fresh;
-	of->ends_s = ends_s;
-	of->identifies = r->identification != NULL && r->identification[0] != '\0';
-	return true;
-}
-
 struct host_tls *
 host_tls_new(const struct host_tls_rules *r, char *why, size_t why_size)
 {
-	struct host_tls *of = rk_new(struct host_tls);
+	int64_t ends_s;
+	SSL_CTX *ctx = host_tls_context(r, &ends_s, why, why_size);
 
-	of->line = (struct host_line){ greet, receive, send_pieces, send_file, leave };
-	of->dials = r->dials;
-	of->rekey_bytes = r->rekey_bytes > 0 ? r->rekey_bytes : (int64_t)1 << 37;
+	if (ctx == NULL)
+		return NULL;
+	if (r->dials) {
+		SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
+		SSL_CTX_sess_set_new_cb(ctx, ticket);
+	}
+	struct host_tls *of = rk_new(struct host_tls);
+	*of = (struct host_tls){ .line = { greet, receive, send_pieces, send_file, leave }, .ctx = ctx, .dials = r->dials,
+		.identifies = r->identification != NULL && r->identification[0] != '\0', .ends_s = ends_s,
+		.rekey_bytes = r->rekey_bytes > 0 ? r->rekey_bytes : (int64_t)1 << 37 };
 	rk_str_copy(of->name, sizeof of->name, rk_str_of(r->name));
-	if (host_tls_renew(of, r, why, why_size))
-		return of;
-	rk_mem_put(of);
-	return NULL;
+	return of;
+}
+
+void
+host_tls_adopt(struct host_tls *of, struct host_tls *fresh)
+{
+	rk_assert(of->dials == fresh->dials);
+	SSL_CTX_free(of->ctx);
+	host_tls_forget(of);
+	of->ctx = fresh->ctx;
+	of->ends_s = fresh->ends_s;
+	of->identifies = fresh->identifies;
+	fresh->ctx = NULL;
+	host_tls_free(fresh);
+}
+
+bool
+host_tls_renew(struct host_tls *of, const struct host_tls_rules *r, char *why, size_t why_size)
+{
+	struct host_tls *fresh = host_tls_new(r, why, why_size);
+
+	if (fresh != NULL)
+		host_tls_adopt(of, fresh);
+	return fresh != NULL;
 }
 
 void

@@ -42,6 +42,8 @@ uint64_t host_tls_read_rules(struct host_tls_rules *, const char *(*value)(const
 struct host_tls *host_tls_new(const struct host_tls_rules *, char *why, size_t why_size);
 /* Connections that come from now on get what the rules say. False: everything stays as it was. */
 rk_must_use bool host_tls_renew(struct host_tls *, const struct host_tls_rules *, char *why, size_t why_size);
+/* The same with the keys of fresh, which has the same direction and is freed. */
+void host_tls_adopt(struct host_tls *, struct host_tls *fresh);
 void host_tls_free(struct host_tls *); /* NULL is allowed */
 /* Whether who dials this host, a name or an address, takes its certificate for the right one; true without any. */
 bool host_tls_is_for(const struct host_tls *, const char *host);
@@ -51,10 +53,18 @@ bool host_tls_is_for(const struct host_tls *, const char *host);
 rk_must_use bool host_tls_meet(const struct host_tls *dials, const struct host_tls *listens, char *why,
     size_t why_size);
 
-/* Whether fresh's certificate has the old one's subject and all its alternative names, as far as not any will do.
- * False: why tells. */
-bool host_tls_heir(const struct host_tls *old, const struct host_tls *fresh, bool any_subject, bool any_names,
-    char *why, size_t why_size);
+/* tls_check.c. Where one of these is false, why tells. Without a certificate, all but the first are true. */
+enum { HOST_TLS_CAUSE = 600 };
+bool host_tls_same_certificate(const struct host_tls *, const struct host_tls *);
+bool host_tls_has_begun(const struct host_tls *, char why[HOST_TLS_CAUSE]);
+bool host_tls_is_unexpired(const struct host_tls *, char why[HOST_TLS_CAUSE]);
+bool host_tls_fits_role(const struct host_tls *, char why[HOST_TLS_CAUSE]); /* as a client if it dials */
+/* Dates aside, the trust store of by accepts the certificate. by NULL: the system's authorities do. */
+bool host_tls_is_trusted(const struct host_tls *, const struct host_tls *by, char why[HOST_TLS_CAUSE]);
+bool host_tls_keeps_subject(const struct host_tls *old, const struct host_tls *fresh, char why[HOST_TLS_CAUSE]);
+bool host_tls_keeps_names(const struct host_tls *old, const struct host_tls *fresh, char why[HOST_TLS_CAUSE]);
+/* Sets the digests and the issuer. Only before the first handshake, which may change the trust store on a worker. */
+void host_tls_describe(const struct host_tls *, struct conf_tls_status *);
 
 /* Loads all TLS settings as a start would, and passes each warning and error to the sink. False: a start would fail. */
 struct conf;
@@ -76,7 +86,7 @@ void host_tls_forget(struct host_tls *);
 char *host_tls_subject(const struct x509_st *);
 /* OpenSSL's callback for each certificate that it looks at; the words for a bad one go to host_tls_cause. */
 int host_tls_verified(int good, struct x509_store_ctx_st *);
-enum { HOST_TLS_CAUSE = 600 };
+void host_tls_explain(int verify_error, const struct x509_st *, char to[HOST_TLS_CAUSE]);
 /* So many bytes, "" at first; their owner's char * is what SSL_set_app_data was given the address of. */
 char *host_tls_cause(struct ssl_st *);
 /* The names in a certificate that it is good for, as "localhost, 127.0.0.1"; returns to. */

@@ -188,6 +188,15 @@ explain(int error, const X509 *x, const char *subject, char *to)
 	}
 }
 
+void
+host_tls_explain(int error, const X509 *x, char to[HOST_TLS_CAUSE])
+{
+	char *subject = host_tls_subject(x);
+
+	explain(error, x, subject, to);
+	rk_mem_put(subject);
+}
+
 int
 host_tls_verified(int good, X509_STORE_CTX *s)
 {

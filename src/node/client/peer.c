@@ -11,6 +11,8 @@
 #include "base/say.h"
 #include "protocol/codec.h"
 #include "protocol/gen/api_versions.h"
+#include "protocol/gen/fetch.h"
+#include "protocol/gen/keys.h"
 #include "protocol/mirror.h"
 #include "src/node/client/guest.h"
 #include "src/node/inside.h"
@@ -23,6 +25,7 @@ enum {
 	PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000,
 	REJECTED_MIN_MS = 1000, REJECTED_MAX_MS = 8000, /* the backoff after another cluster refused TLS or SASL */
 	RENEW_MIN_MS = 1100, /* Kafka allows one reauthentication a second */
+	DENIED_LIFE_MS = 5000, /* so that a denied node does not flood its peers with handshakes */
 	GREET_MS = 10000,  /* who takes the connection and does not answer ApiVersions so long is not there */
 	REQUEST_MAX = 64 << 20,
 	ANSWER_EXTRA = 16 << 20, ANSWER_TIMES = 24, /* what a decoded answer may take: so much, and so much a byte of it */
@@ -625,17 +628,32 @@ decode(struct wire *w, const struct node_sent *s, uint8_t *frame, uint32_t len, 
 	return err == RK_OK || err == RK_NO_MEMORY ? err : RK_CORRUPT_MESSAGE;
 }
 
-/* The other side says in its log who we are to it; here stands what our people look for. */
+/* Kafka denies a follower's fetch for each partition. */
+static bool
+is_denial(int16_t key, const void *res)
+{
+	const struct kp_fetch_res *fetch = key == KP_FETCH ? res : NULL;
+
+	return api_failed(key, res, RK_CLUSTER_AUTHORIZATION_FAILED)
+	    || (fetch != NULL && fetch->responses.len > 0 && fetch->responses.at[0].partitions.len > 0
+	    && fetch->responses.at[0].partitions.at[0].error_code == rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED));
+}
+
+/* A connection keeps the principal with which it began. A denied one is therefore replaced from time to time, so that
+ * corrected credentials take effect. The other side says in its log who we are to it. */
 static void
 look_for_denial(struct wire *w, int16_t key, const void *res)
 {
 	struct node *n = w->node;
 
-	if (w->link == NULL || w->link->for_others || !api_failed(key, res, RK_CLUSTER_AUTHORIZATION_FAILED))
+	if (w->link == NULL || w->link->for_others || !is_denial(key, res))
 		return;
-	rk_say_limited(&n->own_logins, rk_now(n->env), RK_ERROR, "The node at %s denied this node's %s request: "
+	n->denied_ms = rk_now(n->env);
+	rk_say_limited(&n->own_logins, n->denied_ms, RK_ERROR, "The node at %s denied this node's %s request: "
 	    "CLUSTER_AUTHORIZATION_FAILED. Add this node's principal to super.users on that node. That node's log shows the "
 	    "principal.", w->link->address, kp_api(key)->name);
+	if (n->denied_ms - w->reached_ms >= DENIED_LIFE_MS)
+		give_up(w, "the remote node denies this node's principal");
 }
 
 /* A connection that no link has any more goes when the last answer that somebody waits for is here. */

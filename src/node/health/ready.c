@@ -3,6 +3,7 @@
  * A load balancer removes a node that is not ready, and many failures hit all nodes at once. A node that still serves
  * some partition, or has a listener that works, therefore stays ready. */
 #include "src/core/lease.h"
+#include "src/core/problems.h"
 #include "src/node/health/state.h"
 
 enum { HUNG_MS = 5000 }; /* the host logs a slow fsync after the same time */
@@ -11,6 +12,18 @@ void
 node_health_set_host(struct node *n, struct node_health_host host)
 {
 	n->health->host = host;
+}
+
+void
+node_health_set_tls(struct node *n, const struct conf_tls_status *status, uint32_t count)
+{
+	core_problems_set_tls(n->core, status, count);
+}
+
+int64_t
+node_health_denied_ms(const struct node *n)
+{
+	return n->denied_ms;
 }
 
 void

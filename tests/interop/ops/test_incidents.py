@@ -192,7 +192,7 @@ def test_certificate(site):
     site.doctor(r"certificates: .*(broker|node) 3.*expired")
     site.top("expired")
     site.console_blames(victim, "expired")
-    install([first, second], 2)
+    install([first, second], 5)
     site.not_ready(first, "has expired")
     site.not_ready(second, "has expired")
     site.doctor(r"certificates: .*expired", status=2)

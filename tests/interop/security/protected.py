@@ -72,7 +72,8 @@ def make_keys():
 
 
 def config(port=PORT):
-    """The listeners have their keys in different formats. A session on AGAIN lasts 3 seconds. The tests administer as ANONYMOUS."""
+    """The listeners have their keys in different formats. A session on AGAIN lasts 3 seconds. The tests administer as ANONYMOUS,
+    and tell certificates apart by their subjects."""
     return f"""{listeners(port, TLS="SSL", MUTUAL="SSL", LOGIN="SASL_SSL", AGAIN="SASL_SSL")}
 ssl.truststore.location=ca.pem
 listener.name.tls.ssl.keystore.location=node.pem
@@ -93,6 +94,7 @@ listener.name.login.scram-sha-256.sasl.jaas.config={SCRAM};
 listener.name.login.scram-sha-512.sasl.jaas.config={SCRAM};
 {AUTHORIZER}
 super.users=User:ANONYMOUS
+ssl.allow.dn.changes=true
 group.initial.rebalance.delay.ms=0"""
 
 
