@@ -34,11 +34,19 @@ cmd_init_is_ip(const char *name)
 	return inet_pton(AF_INET, name, ip) == 1 || inet_pton(AF_INET6, name, ip) == 1;
 }
 
+bool
+cmd_init_is_name(const char *name)
+{
+	size_t len = strlen(name);
+
+	return cmd_init_is_ip(name) || (len > 0 && len <= 253 && strspn(name, RK_ALNUM ".-_") == len && name[0] != '-'
+	    && name[0] != '.');
+}
+
 /* "a", "a:9092", "[::1]:9092". The name becomes part of files, of certificates and of a configuration. */
 static bool
 read_host(struct cmd_init *j, const char *text, struct cmd_init_host *h)
 {
-	static const char good[] = RK_ALNUM ".-_";
 	const char *end = text[0] == '[' ? strchr(text, ']') : NULL, *colon = strchr(end == NULL ? text : end, ':');
 	bool v6 = end != NULL;
 	int64_t port = PORT;
@@ -48,8 +56,7 @@ read_host(struct cmd_init *j, const char *text, struct cmd_init_host *h)
 		return cmd_init_fail(j,
 		    "--hosts: invalid entry \"%.100s\": expected NAME or NAME:PORT, with a port from 1 to 65533", text);
 	rk_str_copy(h->name, sizeof h->name, name);
-	if (name.len == 0 || (v6 ? !cmd_init_is_ip(h->name) : strspn(h->name, good) != (size_t)name.len) || h->name[0] == '-'
-	    || h->name[0] == '.')
+	if (!(v6 ? cmd_init_is_ip(h->name) : cmd_init_is_name(h->name)))
 		return cmd_init_fail(j, "--hosts: \"%.100s\" is not a valid host name", text);
 	snprintf(h->shown, sizeof h->shown, v6 ? "[%s]" : "%s", h->name);
 	h->port = (int32_t)port;
@@ -91,11 +98,29 @@ cmd_init_state(const struct cmd_init *j, const char *key)
 	return v == NULL ? "" : v;
 }
 
+const char *
+cmd_init_path(struct cmd_init *j, const char *name)
+{
+	return rk_arena_print(&j->arena, "%s/%s", j->folder, name).at;
+}
+
+bool
+cmd_init_remember(struct cmd_init *j, const char *key, const char *value)
+{
+	const char *path = cmd_init_path(j, CMD_INIT_STATE);
+	FILE *f = fopen(path, "a");
+
+	if (f == NULL || fprintf(f, "%s=%s\n", key, value) < 0 || fclose(f) != 0)
+		return cmd_init_fail(j, "%s: %s", path, strerror(errno));
+	cmd_props_set(&j->state, key, value);
+	return true;
+}
+
 /* The node's number; a new one gets the next, and is written down. */
 static bool
 know(struct cmd_init *j, struct cmd_init_host *h, bool write_down)
 {
-	char key[40], place[300], path[PATH_MAX];
+	char key[40], place[300];
 	int32_t id = 1;
 
 	snprintf(place, sizeof place, "%s:%d", h->shown, h->port);
@@ -113,13 +138,7 @@ know(struct cmd_init *j, struct cmd_init_host *h, bool write_down)
 		return cmd_init_fail(j, "%s already has %d nodes, the maximum for this command", j->folder, NODES_MAX);
 	h->id = id;
 	cmd_props_set(&j->state, key, place);
-	if (!write_down)
-		return true;
-	snprintf(path, sizeof path, "%s/%s", j->folder, CMD_INIT_STATE);
-	FILE *f = fopen(path, "a");
-	if (f == NULL || fprintf(f, "%s=%s\n", key, place) < 0 || fclose(f) != 0)
-		return cmd_init_fail(j, "%s: %s", path, strerror(errno));
-	return true;
+	return !write_down || cmd_init_remember(j, key, place);
 }
 
 static bool
@@ -155,22 +174,26 @@ begin_state(struct cmd_init *j)
 }
 
 static bool
-remember(struct cmd_init *j)
+load_state(struct cmd_init *j, bool wants_secured)
 {
-	char path[PATH_MAX];
+	const char *path = cmd_init_path(j, CMD_INIT_STATE);
 
-	snprintf(path, sizeof path, "%s/%s", j->folder, CMD_INIT_STATE);
-	if (access(path, F_OK) != 0)
-		return begin_state(j);
 	if (!cmd_props_load(&j->state, path, j->why, sizeof j->why))
 		return false;
 	if (*cmd_init_state(j, "cluster.id") == '\0' || *cmd_init_state(j, "controllers") == '\0')
-		return cmd_init_fail(j, "%s is damaged, or was not written by \"%s\"", path,
-		    command_name(j->add_secrets != NULL));
+		return cmd_init_fail(j, "%s is damaged, or was not written by \"%s\"", path, command_name(wants_secured));
 	bool secured = *cmd_init_state(j, "admin.scram") != '\0';
-	if (secured != (j->add_secrets != NULL))
-		return cmd_init_fail(j, "%s was written by \"%s\"; use that command, or another directory", j->folder,
-		    command_name(secured));
+	return secured == wants_secured || cmd_init_fail(j, "%s was written by \"%s\"; use that command, or another "
+	    "directory", j->folder, command_name(secured));
+}
+
+static bool
+remember(struct cmd_init *j)
+{
+	if (access(cmd_init_path(j, CMD_INIT_STATE), F_OK) != 0)
+		return begin_state(j);
+	if (!load_state(j, j->add_secrets != NULL))
+		return false;
 	for (uint32_t i = 0; i < j->hosts; i++)
 		if (!know(j, &j->host[i], true))
 			return false;
@@ -250,21 +273,21 @@ format_script(struct cmd_init *j, const struct cmd_init_host *h)
 	    h->id, cmd_init_state(j, "cluster.id"), first.at).at;
 }
 
-static const char *
-node_folder(struct cmd_init *j, const struct cmd_init_host *h)
+const char *
+cmd_init_node_folder(struct cmd_init *j, const struct cmd_init_host *h)
 {
 	char *name = rk_arena_raw(&j->arena, 300);
 
 	snprintf(name, 300, h->port == PORT ? "%s" : "%s-%d", h->name, h->port);
 	for (char *p = name; *p != '\0'; p++)
 		*p = *p == ':' ? '_' : *p;
-	return name;
+	return cmd_init_path(j, name);
 }
 
 bool
 cmd_init_node(struct cmd_init *j, const struct cmd_init_host *h, const struct cmd_init_file *file, uint32_t count)
 {
-	const char *folder = rk_arena_print(&j->arena, "%s/%s", j->folder, node_folder(j, h)).at;
+	const char *folder = cmd_init_node_folder(j, h);
 	const struct cmd_init_file script = { "format.sh", 0700, format_script(j, h) };
 	uint32_t made = 0;
 
@@ -293,6 +316,33 @@ cmd_init_open(struct cmd_init *j)
 	if (mkdir(j->folder, 0700) != 0 && errno != EEXIST)
 		return cmd_init_fail(j, "%s: %s", j->folder, strerror(errno));
 	return remember(j);
+}
+
+bool
+cmd_init_load(struct cmd_init *j)
+{
+	int32_t known = 0;
+
+	rk_arena_init(&j->arena, (size_t)64 << 20);
+	if (!load_state(j, true))
+		return false;
+	j->host = rk_arena_get(&j->arena, NODES_MAX, sizeof *j->host);
+	for (const char *place; known < NODES_MAX
+	    && *(place = cmd_init_state(j, rk_arena_print(&j->arena, "node.%d", known + 1).at)) != '\0'; known++) {
+		j->host[known].id = known + 1;
+		if (!read_host(j, place, &j->host[known]))
+			return false;
+	}
+	if (!cmd_given(j->a, "hosts")) {
+		j->hosts = (uint32_t)known;
+		return true;
+	}
+	if (!read_hosts(j, cmd_text(j->a, "hosts")))
+		return false;
+	for (struct cmd_init_host *h = j->host; h < j->host + j->hosts; h++)
+		if (!know(j, h, false) || h->id > known)
+			return cmd_init_fail(j, "--hosts: %s has no node at %s:%d", j->folder, h->shown, h->port);
+	return true;
 }
 
 int

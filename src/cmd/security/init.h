@@ -32,10 +32,16 @@ struct cmd_init {
 
 /* Reads --hosts, creates the directory and its state file if they are missing, and assigns the node IDs. */
 rk_must_use bool cmd_init_open(struct cmd_init *);
+/* Instead, for an existing secured cluster: creates nothing, and takes all its nodes, or those in --hosts. */
+rk_must_use bool cmd_init_load(struct cmd_init *);
 int cmd_init_close(struct cmd_init *, bool good); /* reports a failure, and returns the exit status */
 bool cmd_init_fail(struct cmd_init *, const char *fmt, ...) rk_format(2, 3); /* returns false */
 
 const char *cmd_init_state(const struct cmd_init *, const char *key); /* "" if it is missing */
+rk_must_use bool cmd_init_remember(struct cmd_init *, const char *key, const char *value); /* adds to the state file */
+const char *cmd_init_path(struct cmd_init *, const char *name); /* of a file in the directory */
+const char *cmd_init_node_folder(struct cmd_init *, const struct cmd_init_host *); /* its path */
+bool cmd_init_is_name(const char *name); /* of a host, or an IP address without brackets */
 bool cmd_init_is_ip(const char *name);
 bool cmd_init_is_controller(const struct cmd_init *, const struct cmd_init_host *);
 /* The host for `listeners`: "" (every address), unless the name is a loopback address. */

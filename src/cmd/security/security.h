@@ -10,10 +10,16 @@ void cmd_security_password(char to[CMD_PASSWORD + 1]);
 /* --- security_cert.c: an authority, and who it vouches for. All texts are PEM, and the caller frees them. */
 struct cmd_authority {
 	struct evp_pkey_st *key;
-	struct x509_st *cert;
+	struct x509_st *cert; /* of that key */
+	/* Its file has a second certificate while the authority is being replaced. */
+	char *trusted;        /* all of them */
+	uint32_t count;
+	bool is_last;         /* cert is the last one */
+	char first_name[256]; /* the first one's subject, as struct conf_tls_status has an issuer */
 };
+enum { CMD_AUTHORITY_DAYS = 3650 };
 void cmd_authority_new(struct cmd_authority *, const char *name, int days);
-/* False: why tells. */
+/* Without key_path, key and cert are NULL. False: why tells. */
 bool cmd_authority_read(struct cmd_authority *, const char *cert_path, const char *key_path, char *why, size_t size);
 void cmd_authority_free(struct cmd_authority *);
 char *cmd_authority_text(const struct cmd_authority *, bool key);
@@ -21,12 +27,19 @@ char *cmd_authority_text(const struct cmd_authority *, bool key);
  * client's. NULL: the names are none. */
 char *cmd_authority_issue(
     const struct cmd_authority *, const char *name, const char *unit, const char *names, int days);
+/* The names of the certificate in that file, as "a, 10.0.0.1"; "" if it cannot be read. Returns to. */
+char *cmd_certificate_names(const char *path, char *to, size_t size);
 
 /* --- security_files.c */
 /* Writes a file that is not there yet; false: why tells. */
 enum cmd_written { CMD_WRITTEN, CMD_THERE, CMD_NOT_WRITTEN };
 enum cmd_written cmd_security_write(const char *folder, const char *name, int mode, const char *text, char *why,
     size_t size);
+/* Both are atomic and durable. A replaced file keeps its mode and owner. CMD_THERE: it has this text already. */
+enum cmd_written cmd_security_replace(const char *path, int mode, const char *text, char *why, size_t size);
+bool cmd_security_rename(const char *from, const char *to, char *why, size_t size);
+/* Makes the settings in a folder, or one properties file of that kind, trust exactly these authorities (PEM). */
+bool cmd_security_retrust(const char *path, const char *trusted, char *why, size_t size);
 /* Whether a folder has any such settings; path is one of them. */
 bool cmd_security_settings_in(const char *folder, char *path, size_t size);
 /* How somebody reaches the cluster. */
@@ -45,6 +58,8 @@ void cmd_security_warn_of_principal(struct cmd_client *, struct rk_str principal
 
 /* --- the actions; the exit status */
 int cmd_security_init(const struct cmd_args *, const char *folder);
+int cmd_security_renew(const struct cmd_args *, const char *folder);
+int cmd_security_rotate(const struct cmd_args *, const char *folder);
 int cmd_security_user(const struct cmd_args *, const char *name);
 int cmd_security_check(const struct cmd_args *, const char *address);
 

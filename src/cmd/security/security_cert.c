@@ -6,6 +6,7 @@
 #include <openssl/x509v3.h>
 #include "src/cmd/security/security.h"
 #include "src/host/tls/keystore.h"
+#include "src/host/tls/tls.h"
 
 enum { EARLIER_S = 3600 }; /* for machines whose clocks are late */
 
@@ -46,7 +47,7 @@ cmd_authority_new(struct cmd_authority *a, const char *name, int days)
 {
 	X509V3_CTX ctx;
 
-	a->key = EVP_EC_gen("P-256");
+	*a = (struct cmd_authority){ .key = EVP_EC_gen("P-256"), .count = 1, .is_last = true };
 	rk_assert(a->key != NULL);
 	a->cert = blank(a->key, name, NULL, days);
 	rk_assert(X509_set_issuer_name(a->cert, X509_get_subject_name(a->cert)) == 1);
@@ -55,31 +56,57 @@ cmd_authority_new(struct cmd_authority *a, const char *name, int days)
 	add(a->cert, &ctx, NID_key_usage, "critical,keyCertSign,cRLSign");
 	add(a->cert, &ctx, NID_subject_key_identifier, "hash");
 	rk_assert(X509_sign(a->cert, a->key, EVP_sha256()) > 0);
+	a->trusted = cmd_authority_text(a, false);
+}
+
+static void
+take_certificates(struct cmd_authority *a, STACK_OF(X509) *all, EVP_PKEY *key)
+{
+	BIO *b = BIO_new(BIO_s_mem());
+	char *text;
+
+	a->count = (uint32_t)sk_X509_num(all);
+	(void)X509_NAME_oneline(X509_get_subject_name(sk_X509_value(all, 0)), a->first_name, sizeof a->first_name);
+	for (uint32_t i = 0; i < a->count; i++) {
+		X509 *x = sk_X509_value(all, (int)i);
+		rk_assert(b != NULL && PEM_write_bio_X509(b, x) == 1);
+		if (key == NULL || a->key != NULL || X509_check_private_key(x, key) != 1)
+			continue;
+		rk_assert(X509_up_ref(x) == 1 && EVP_PKEY_up_ref(key) == 1);
+		a->key = key;
+		a->cert = x;
+		a->is_last = i + 1 == a->count;
+	}
+	long len = BIO_get_mem_data(b, &text);
+	a->trusted = rk_mem_str(text, (size_t)len);
+	BIO_free(b);
 }
 
 bool
 cmd_authority_read(struct cmd_authority *a, const char *cert_path, const char *key_path, char *why, size_t size)
 {
-	struct host_keystore cert, key;
+	struct host_keystore cert, key = { 0 };
 	char said[300];
 
-	*a = (struct cmd_authority){NULL, NULL};
+	*a = (struct cmd_authority){ 0 };
 	if (!host_keystore_read(&cert, cert_path, NULL, NULL, said, sizeof said)) {
 		snprintf(why, size, "%s: %s", cert_path, said);
 		return false;
 	}
-	if (!host_keystore_read(&key, key_path, NULL, NULL, said, sizeof said)) {
+	if (key_path != NULL && !host_keystore_read(&key, key_path, NULL, NULL, said, sizeof said)) {
 		snprintf(why, size, "%s: %s", key_path, said);
 		host_keystore_free(&cert);
 		return false;
 	}
-	X509 *x = cert.certs == 1 ? sk_X509_value(cert.cert, 0) : NULL;
-	bool good = x != NULL && key.key != NULL && X509_check_private_key(x, key.key) == 1;
-	if (good && X509_up_ref(x) == 1 && EVP_PKEY_up_ref(key.key) == 1)
-		*a = (struct cmd_authority){key.key, x};
-	else
-		snprintf(why, size, "%s is not the private key of the certificate in %s, or that file does not contain "
-		    "exactly one certificate", key_path, cert_path);
+	if (cert.certs == 1 || cert.certs == 2)
+		take_certificates(a, cert.cert, key.key);
+	bool good = a->count > 0 && (key_path == NULL || a->key != NULL);
+	if (a->count == 0)
+		snprintf(why, size, "%s must contain one certificate, or two during a rotation", cert_path);
+	else if (!good)
+		snprintf(why, size, "%s is not the private key of a certificate in %s", key_path, cert_path);
+	if (!good)
+		cmd_authority_free(a);
 	host_keystore_free(&cert);
 	host_keystore_free(&key);
 	ERR_clear_error();
@@ -91,7 +118,23 @@ cmd_authority_free(struct cmd_authority *a)
 {
 	EVP_PKEY_free(a->key);
 	X509_free(a->cert);
-	*a = (struct cmd_authority){NULL, NULL};
+	rk_mem_put(a->trusted);
+	*a = (struct cmd_authority){ 0 };
+}
+
+char *
+cmd_certificate_names(const char *path, char *to, size_t size)
+{
+	struct host_keystore s;
+	char why[300];
+
+	to[0] = '\0';
+	if (!host_keystore_read(&s, path, NULL, NULL, why, sizeof why))
+		return to;
+	if (s.certs > 0)
+		host_tls_names(sk_X509_value(s.cert, 0), to, size);
+	host_keystore_free(&s);
+	return to;
 }
 
 static char *

@@ -1,9 +1,11 @@
-/* security_files.c - settings as each kind of client reads them, written where nothing is yet. */
+/* security_files.c - settings as each kind of client reads them, and files that are written whole or not at all. */
+#include <libgen.h>
 #include <sys/stat.h>
 #include "base/digest.h"
 #include "base/formats/base64.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/security/security.h"
+#include "src/host/host.h"
 
 enum { SECRET = 0600, OPEN = 0644 };
 static const char *const settings[] = {"client.properties", "librdkafka.conf", "kafka_settings.py"};
@@ -43,6 +45,48 @@ cmd_security_write(const char *folder, const char *name, int mode, const char *t
 		unlink(path); /* half a file would be taken for a whole one */
 	}
 	return CMD_NOT_WRITTEN;
+}
+
+bool
+cmd_security_rename(const char *from, const char *to, char *why, size_t size)
+{
+	char folder[PATH_MAX];
+
+	snprintf(folder, sizeof folder, "%s", to);
+	int fd = rename(from, to) != 0 ? -1 : open(dirname(folder), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool good = fd >= 0 && fsync(fd) == 0;
+	if (!good)
+		snprintf(why, size, "%s: %s", to, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return good;
+}
+
+enum cmd_written
+cmd_security_replace(const char *path, int mode, const char *text, char *why, size_t size)
+{
+	char real[PATH_MAX], folder[PATH_MAX], name[PATH_MAX + 8];
+	struct stat st;
+	size_t len;
+	char *old = host_read_all(path, &len);
+	bool same = old != NULL && len == strlen(text) && memcmp(old, text, len) == 0;
+
+	rk_mem_put(old);
+	if (same)
+		return CMD_THERE;
+	bool existed = realpath(path, real) != NULL && stat(real, &st) == 0; /* a link stays a link */
+	if (!existed)
+		snprintf(real, sizeof real, "%s", path);
+	snprintf(name, sizeof name, "%s.new", real);
+	strcpy(folder, real);
+	(void)unlink(name);
+	const char *slash = strrchr(name, '/');
+	if (cmd_security_write(dirname(folder), slash == NULL ? name : slash + 1, existed ? SECRET : mode, text, why, size)
+	    != CMD_WRITTEN)
+		return CMD_NOT_WRITTEN;
+	if (existed && chown(name, st.st_uid, st.st_gid) == 0)
+		(void)chmod(name, st.st_mode & 0777);
+	return cmd_security_rename(name, real, why, size) ? CMD_WRITTEN : CMD_NOT_WRITTEN;
 }
 
 /* --- texts between quotes */
@@ -204,4 +248,64 @@ cmd_security_settings(const char *folder, const struct cmd_settings *s, char *wh
 	    && cmd_security_write(folder, "ca.pem", OPEN, s->trusted, why, size) == CMD_NOT_WRITTEN)
 		done = CMD_NOT_WRITTEN;
 	return done;
+}
+
+/* --- other authorities for existing settings */
+
+/* The end of the line, or of the lines that continue it. */
+static const char *
+end_of_value(const char *p)
+{
+	for (; *p != '\0' && *p != '\n'; p++)
+		if (*p == '\\' && p[1] != '\0')
+			p += p[1] == '\r' && p[2] == '\n' ? 2 : 1;
+	return p + (*p == '\n');
+}
+
+/* The rest of the file stays as it is, because its owner may have edited it. */
+static bool
+retrust_java(const char *path, const char *trusted, bool required, char *why, size_t size)
+{
+	static const char key[] = "\nssl.truststore.certificates=";
+	char *text = NULL, *old;
+	size_t len;
+	bool good = !required;
+
+	if ((old = host_read_all(path, &len)) == NULL) {
+		good = good && errno == ENOENT;
+		snprintf(why, size, "%s: %s", path, strerror(errno));
+		return good;
+	}
+	char *whole = rk_mem_str(old, len);
+	const char *value = strstr(whole, key);
+	snprintf(why, size, "%s has no line ssl.truststore.certificates=; give its client ca.pem as the trust store", path);
+	if (value != NULL) {
+		FILE *f = open_memstream(&text, &len);
+		value += strlen(key);
+		rk_assert(f != NULL);
+		fwrite(whole, 1, (size_t)(value - whole), f);
+		put_pem(f, trusted);
+		fputs(end_of_value(value), f);
+		rk_assert(fclose(f) == 0);
+		good = cmd_security_replace(path, SECRET, text, why, size) != CMD_NOT_WRITTEN;
+	}
+	free(text);
+	rk_mem_put(whole);
+	rk_mem_put(old);
+	return good;
+}
+
+bool
+cmd_security_retrust(const char *path, const char *trusted, char *why, size_t size)
+{
+	char file[PATH_MAX];
+	struct stat st;
+
+	if (stat(path, &st) != 0 || !S_ISDIR(st.st_mode))
+		return retrust_java(path, trusted, true, why, size);
+	snprintf(file, sizeof file, "%s/%s", path, settings[0]);
+	if (!retrust_java(file, trusted, false, why, size))
+		return false;
+	snprintf(file, sizeof file, "%s/ca.pem", path);
+	return cmd_security_replace(file, OPEN, trusted, why, size) != CMD_NOT_WRITTEN;
 }

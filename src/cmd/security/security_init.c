@@ -6,14 +6,14 @@
  *	HOST/                  a node's: server.properties, its certificate, and what formats it
  *
  * Nodes know each other by certificates whose unit is "nodes", all as the one super user of that name: so a node that
- * comes later changes nothing on the others. What is there already is never written again; what was taken away is. */
+ * comes later changes nothing on the others. What is there already is written again only for --add-name; what was
+ * taken away is, except the authority and the state: new ones would make another cluster. */
 #include "base/formats/base64.h"
 #include "src/access/authn/sasl.h"
 #include "src/cmd/posix.h"
-#include "src/cmd/security/init.h"
-#include "src/cmd/security/security.h"
+#include "src/cmd/security/renewal.h"
 
-enum { AUTHORITY_DAYS = 3650, SALT = 24 };
+enum { SALT = 24, NAMES_BYTES = 16384 };
 static const char mechanism[] = "SCRAM-SHA-512", admin[] = "admin";
 
 /* What --scram-file is given: the password as the cluster keeps it. */
@@ -44,26 +44,40 @@ add_secrets(struct cmd_init *j)
 /* --- the authority */
 
 static bool
-open_authority(struct cmd_init *j, struct cmd_authority *authority)
+has(const char *folder, const char *name)
 {
-	char cert[PATH_MAX], key[PATH_MAX], name[100];
+	char path[PATH_MAX];
 
-	snprintf(cert, sizeof cert, "%s/ca.pem", j->folder);
-	snprintf(key, sizeof key, "%s/ca.key", j->folder);
-	bool has_cert = access(cert, F_OK) == 0, has_key = access(key, F_OK) == 0;
-	if (has_cert && has_key)
-		return cmd_authority_read(authority, cert, key, j->why, sizeof j->why);
-	if (has_cert != has_key)
-		return cmd_init_fail(j, "%s is missing: restore it to issue certificates from the same certificate authority, "
-		    "or use a new directory", has_cert ? key : cert);
+	return snprintf(path, sizeof path, "%s/%s", folder, name) < (int)sizeof path && access(path, F_OK) == 0;
+}
+
+static bool
+fail_missing(struct cmd_init *j, const char *name)
+{
+	return cmd_init_fail(j, "%s/%s is missing: restore it to issue certificates for the same cluster, or use a new "
+	    "directory for a new cluster", j->folder, name);
+}
+
+bool
+cmd_security_authority(struct cmd_init *j, struct cmd_authority *authority)
+{
+	if (!has(j->folder, "ca.key") || !has(j->folder, "ca.pem"))
+		return fail_missing(j, has(j->folder, "ca.key") ? "ca.pem" : "ca.key");
+	return cmd_authority_read(authority, cmd_init_path(j, "ca.pem"), cmd_init_path(j, "ca.key"), j->why, sizeof j->why);
+}
+
+static bool
+create_authority(struct cmd_init *j, struct cmd_authority *authority)
+{
+	char name[100];
+
 	snprintf(name, sizeof name, "authority of %s", cmd_init_state(j, "cluster.id"));
-	cmd_authority_new(authority, name, AUTHORITY_DAYS);
-	char *secret = cmd_authority_text(authority, true), *open = cmd_authority_text(authority, false);
+	cmd_authority_new(authority, name, CMD_AUTHORITY_DAYS);
+	char *secret = cmd_authority_text(authority, true);
 	bool good = cmd_security_write(j->folder, "ca.key", 0600, secret, j->why, sizeof j->why) == CMD_WRITTEN
-		    && cmd_security_write(j->folder, "ca.pem", 0644, open, j->why, sizeof j->why) == CMD_WRITTEN;
+		    && cmd_security_write(j->folder, "ca.pem", 0644, authority->trusted, j->why, sizeof j->why) == CMD_WRITTEN;
 	rk_secret_wipe(secret, strlen(secret));
 	rk_mem_put(secret);
-	rk_mem_put(open);
 	return good;
 }
 
@@ -114,25 +128,103 @@ server_properties(struct cmd_init *j, const struct cmd_init_host *h, const char 
 }
 
 static bool
+lists(const char *names, const char *name)
+{
+	size_t len = strlen(name);
+
+	for (const char *p = names; (p = strcasestr(p, name)) != NULL; p++)
+		if ((p == names || p[-1] == ',' || p[-1] == ' ') && (p[len] == '\0' || p[len] == ','))
+			return true;
+	return false;
+}
+
+static const char *
+names_key(struct cmd_init *j, const struct cmd_init_host *h)
+{
+	return rk_arena_print(&j->arena, "names.%d", h->id).at;
+}
+
+static const char *
+certificate_path(struct cmd_init *j, const struct cmd_init_host *h)
+{
+	return rk_arena_print(&j->arena, "%s/node.pem", cmd_init_node_folder(j, h)).at;
+}
+
+/* A node refuses a certificate with fewer names, so it gets those of its current one and all that were ever added. The
+ * caller frees the text. NULL: why is set. */
+static char *
+issue(struct cmd_init *j, const struct cmd_authority *authority, const struct cmd_init_host *h)
+{
+	char had[NAMES_BYTES], **name;
+	const char *seen = "", *names = "";
+	uint32_t count = cmd_split(&j->arena, rk_arena_print(&j->arena, "%s,localhost,127.0.0.1,%s,%s", h->name,
+	    cmd_init_state(j, names_key(j, h)), cmd_certificate_names(certificate_path(j, h), had, sizeof had)).at, ',',
+	    &name);
+
+	for (uint32_t i = 0; i < count; i++) {
+		const char *one = name[i] + strspn(name[i], " ");
+		if (one[0] == '\0' || lists(seen, one))
+			continue;
+		seen = rk_arena_print(&j->arena, "%s,%s", seen, one).at;
+		names = rk_arena_print(&j->arena, "%s,%s:%s", names, cmd_init_is_ip(one) ? "IP" : "DNS", one).at;
+	}
+	char *text = cmd_authority_issue(authority, h->name, "nodes", names + 1, (int)cmd_number(j->a, "days", 730));
+	if (text == NULL)
+		cmd_init_fail(j, "cannot create a certificate for the host name %s", h->name);
+	return text;
+}
+
+bool
+cmd_security_reissue(struct cmd_init *j, const struct cmd_authority *authority, const struct cmd_init_host *h)
+{
+	char *own = issue(j, authority, h);
+	bool good = own != NULL && cmd_security_replace(certificate_path(j, h), 0600, own, j->why, sizeof j->why)
+	    == CMD_WRITTEN;
+
+	j->made += good;
+	rk_mem_put(own);
+	return good;
+}
+
+static bool
+add_names(struct cmd_init *j, const struct cmd_authority *authority, const struct cmd_init_host *h)
+{
+	char had[NAMES_BYTES];
+	const char *name;
+	bool lacks = false;
+
+	cmd_certificate_names(certificate_path(j, h), had, sizeof had);
+	for (uint32_t i = 0; (name = cmd_nth(j->a, "add-name", i)) != NULL; i++) {
+		const char *known = cmd_init_state(j, names_key(j, h));
+		if (strlen(known) > NAMES_BYTES / 4)
+			return cmd_init_fail(j, "--add-name: the names of node %d have more than %d bytes", h->id, NAMES_BYTES / 4);
+		if (!lists(known, name) && !cmd_init_remember(j, names_key(j, h),
+		    rk_arena_print(&j->arena, "%s%s%s", known, known[0] == '\0' ? "" : ",", name).at))
+			return false;
+		lacks |= !lists(had, name);
+	}
+	if (!lacks || had[0] == '\0')
+		return true;
+	if (!cmd_security_reissue(j, authority, h))
+		return false;
+	printf("%s\tnode %d, now for %s\n", certificate_path(j, h), h->id,
+	    cmd_certificate_names(certificate_path(j, h), had, sizeof had));
+	return true;
+}
+
+static bool
 node(struct cmd_init *j, const struct cmd_authority *authority, const struct cmd_init_host *h)
 {
 	const char *at = cmd_text(j->a, "at");
-	char names[400];
 
 	at = at == NULL ? "" : rk_arena_print(&j->arena, "%s/", at).at;
-	snprintf(names, sizeof names, "%s:%s%s%s", cmd_init_is_ip(h->name) ? "IP" : "DNS", h->name,
-	    strcmp(h->name, "localhost") == 0 ? "" : ",DNS:localhost",
-	    strcmp(h->name, "127.0.0.1") == 0 ? "" : ",IP:127.0.0.1");
-	char *own = cmd_authority_issue(authority, h->name, "nodes", names, (int)cmd_number(j->a, "days", 730));
-	char *ca = cmd_authority_text(authority, false), *properties = server_properties(j, h, at);
+	char *own = add_names(j, authority, h) ? issue(j, authority, h) : NULL, *properties = server_properties(j, h, at);
 	const struct cmd_init_file files[] = {
-		{ "node.pem", 0600, own }, { "ca.pem", 0644, ca }, { "server.properties", 0644, properties },
+		{ "node.pem", 0600, own }, { "ca.pem", 0644, authority->trusted }, { "server.properties", 0644, properties },
 	};
-	bool good = (own != NULL || cmd_init_fail(j, "cannot create a certificate for the host name %s", h->name))
-	    && cmd_init_node(j, h, files, rk_countof(files));
+	bool good = own != NULL && cmd_init_node(j, h, files, rk_countof(files));
 	free(properties);
 	rk_mem_put(own);
-	rk_mem_put(ca);
 	return good;
 }
 
@@ -141,13 +233,11 @@ node(struct cmd_init *j, const struct cmd_authority *authority, const struct cmd
 static bool
 first_user(struct cmd_init *j, const struct cmd_authority *authority)
 {
-	char *ca = cmd_authority_text(authority, false);
 	const char *folder = rk_arena_print(&j->arena, "%s/%s", j->folder, admin).at;
 	struct cmd_settings s = {.servers = cmd_init_state(j, "servers"), .protocol = "SASL_SSL", .mechanism = mechanism,
-	    .user = admin, .password = cmd_init_state(j, "admin.password"), .trusted = ca};
+	    .user = admin, .password = cmd_init_state(j, "admin.password"), .trusted = authority->trusted};
 	enum cmd_written w = cmd_security_settings(folder, &s, j->why, sizeof j->why);
 
-	rk_mem_put(ca);
 	if (w == CMD_WRITTEN)
 		printf("%s\tclient configs of the super user %s\n", folder, admin);
 	return w != CMD_NOT_WRITTEN;
@@ -195,8 +285,18 @@ cmd_security_init(const struct cmd_args *a, const char *folder)
 {
 	struct cmd_init j = { .a = a, .folder = folder, .add_secrets = add_secrets };
 	struct cmd_authority authority = { 0 };
-	bool good = cmd_init_open(&j) && open_authority(&j, &authority);
+	bool has_state = has(folder, CMD_INIT_STATE), has_key = has(folder, "ca.key"), has_certificate = has(folder, "ca.pem");
+	const char *name;
 
+	for (uint32_t i = 0; (name = cmd_nth(a, "add-name", i)) != NULL; i++)
+		if (!cmd_init_is_name(strncmp(name, "*.", 2) == 0 ? name + 2 : name))
+			return cmd_fail(a, "--add-name: \"%.100s\" is not a host name or an IP address", name);
+	if (!has_state && (has(folder, admin) || has_key != has_certificate)) {
+		fail_missing(&j, has(folder, admin) ? CMD_INIT_STATE : has_key ? "ca.pem" : "ca.key");
+		return cmd_fail(a, "%s", j.why);
+	}
+	bool good = cmd_init_open(&j)
+	    && (has_state || has_key ? cmd_security_authority(&j, &authority) : create_authority(&j, &authority));
 	for (uint32_t i = 0; good && i < j.hosts; i++)
 		good = node(&j, &authority, &j.host[i]);
 	good = good && first_user(&j, &authority);
