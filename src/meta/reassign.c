@@ -4,6 +4,7 @@
  * A replica that was not there before the reassignment is listed as adding until the end. So the others are always the
  * original replicas, which set the replication factor and to which a cancellation returns. If a new target or a
  * cancellation does not want an added replica, it is also listed as removing, until the others can do without it. */
+#include "src/meta/balance/moves.h"
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/policy/enforce.h"
@@ -52,31 +53,44 @@ factor_of(const struct kp_partition_record *r)
 	return n;
 }
 
-static enum rk_err
-change(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const wish *w,
+static bool
+suits_topic(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const int32_t *want,
+    int32_t n,
     struct rk_str *why)
 {
-	const int32_t *want = w->replicas.at;
-	int32_t n = w->replicas.len;
-	struct meta_ids all, adding, removing;
 	struct meta_mirror_topic mirrored;
+
+	if (meta_mirror_topic(&g->p->view, r->topic_id, &mirrored) && meta_mirror_read_only(mirrored.state)
+	    && !meta_mirror_check_replicas(g->p, &g->brokers, want, n, why))
+		return false;
+	if (meta_loses_racks(g->p, topic, r->replicas.at, r->replicas.len, want, n))
+		return *why = rk_lit("The new replicas span fewer racks than min.insync.racks, so acks=all writes would fail. "
+		    "Choose brokers in more racks, or lower the config first."), false;
+	return true;
+}
+
+/* The order of an own move (moves.h): each replica that leaves keeps its place, unless that is the last. */
+static void
+insert_leaving(struct meta_ids *all, const struct kp_partition_record *r, const struct meta_ids *removing)
+{
+	for (int32_t i = 0; i < r->replicas.len; i++) {
+		if (!meta_has(removing->at, removing->len, r->replicas.at[i]))
+			continue;
+		int32_t place = (int32_t)rk_min(i, all->len - 1);
+		memmove(all->at + place + 1, all->at + place, (size_t)(all->len++ - place) * sizeof *all->at);
+		all->at[place] = r->replicas.at[i];
+	}
+}
+
+static enum rk_err
+retarget(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const int32_t *want,
+    int32_t n,
+    bool own)
+{
+	struct meta_ids all, adding, removing;
 	struct meta_change how = { .brokers = &g->brokers, .election = META_CLEAN, .gone = -1, .back = -1, .replicas = &all,
 		.adding = &adding, .removing = &removing };
 
-	if (!meta_check_assignment(g->p, &g->brokers, want, n, 0, why))
-		return RK_INVALID_REPLICA_ASSIGNMENT;
-	if (meta_mirror_topic(&g->p->view, r->topic_id, &mirrored) && meta_mirror_read_only(mirrored.state)
-	    && !meta_mirror_check_replicas(g->p, &g->brokers, want, n, why))
-		return RK_INVALID_REPLICA_ASSIGNMENT;
-	if (meta_loses_racks(g->p, topic, r->replicas.at, r->replicas.len, want, n))
-		return *why = rk_lit("The new replicas span fewer racks than min.insync.racks, so acks=all writes would fail. "
-		    "Choose brokers in more racks, or lower the config first."), RK_INVALID_REPLICA_ASSIGNMENT;
-	if (!g->q->allow_replication_factor_change && n != factor_of(r))
-		return *why = TOLD(g, "The replication factor is changed from %d to %d", factor_of(r), n),
-		    RK_INVALID_REPLICATION_FACTOR;
-	struct meta_topic_change resize = { META_REASSIGN, topic, .factor = n, .old_factor = factor_of(r) };
-	if (n != resize.old_factor && meta_policy_check(g->p, &resize, why) != RK_OK)
-		return RK_POLICY_VIOLATION;
 	if (!room(g, &all, n + r->replicas.len) || !room(g, &adding, n + r->replicas.len)
 	    || !room(g, &removing, r->replicas.len))
 		return RK_UNKNOWN_SERVER_ERROR;
@@ -87,10 +101,31 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	qsort(removing.at, (size_t)removing.len, sizeof *removing.at, rk_by_i32);
 	memcpy(all.at, want, (size_t)n * sizeof *want);
 	all.len = n;
-	add_missing(&all, removing.at, removing.len, want, n);
+	if (own)
+		insert_leaving(&all, r, &removing);
+	else
+		add_missing(&all, removing.at, removing.len, want, n);
 	rk_assert(all.len == n + removing.len);
 	meta_plan_change(g->p, topic, r, &how);
 	return RK_OK;
+}
+
+static enum rk_err
+change(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const wish *w,
+    struct rk_str *why)
+{
+	const int32_t *want = w->replicas.at;
+	int32_t n = w->replicas.len;
+
+	if (!meta_check_assignment(g->p, &g->brokers, want, n, 0, why) || !suits_topic(g, topic, r, want, n, why))
+		return RK_INVALID_REPLICA_ASSIGNMENT;
+	if (!g->q->allow_replication_factor_change && n != factor_of(r))
+		return *why = TOLD(g, "The replication factor is changed from %d to %d", factor_of(r), n),
+		    RK_INVALID_REPLICATION_FACTOR;
+	struct meta_topic_change resize = { META_REASSIGN, topic, .factor = n, .old_factor = factor_of(r) };
+	if (n != resize.old_factor && meta_policy_check(g->p, &resize, why) != RK_OK)
+		return RK_POLICY_VIOLATION;
+	return retarget(g, topic, r, want, n, false);
 }
 
 static enum rk_err
@@ -176,6 +211,72 @@ meta_alter_partition_reassignments(struct meta_plan *p, int16_t version,
 			out->partitions.len++;
 		}
 	}
+}
+
+/* --- the controller's own moves (moves.h) */
+
+enum meta_mover
+meta_mover_of(const struct kp_partition_record *r)
+{
+	if (!meta_reassigning(r))
+		return META_NOT_MOVING;
+	return r->adding_replicas.len == r->removing_replicas.len
+	    && !META_LISTED(r->removing_replicas, r->replicas.at[r->replicas.len - 1]) ? META_OWN_MOVE : META_OTHER_MOVE;
+}
+
+bool
+meta_plan_own_move(struct meta_plan *p, struct meta_candidates **brokers, const struct kp_partition_record *r,
+    const int32_t *target, int32_t count)
+{
+	struct meta_topic t;
+	struct rk_str why;
+	bool adds = false;
+
+	rk_assert(count > 0 && r->leader >= 0 && meta_mover_of(r) != META_OTHER_MOVE);
+	if (*brokers == NULL && (*brokers = rk_arena_get(p->arena, 1, sizeof **brokers)) != NULL)
+		**brokers = meta_candidates(p);
+	if (p->arena->over || count != factor_of(r) || !meta_topic_of(&p->view, r->topic_id, &t))
+		return false;
+	struct reassigning g = { .p = p, .brokers = **brokers };
+	struct rk_str topic = rk_arena_str(p->work, t.name);
+	for (int32_t i = 0; i < count; i++) {
+		const struct meta_candidate *c = meta_candidate(&g.brokers, target[i]);
+		if (META_LISTED(r->replicas, target[i]))
+			continue;
+		if (c == NULL || c->state != META_ACTIVE || c->full)
+			return false;
+		adds = true;
+	}
+	return (!adds || suits_topic(&g, topic, r, target, count, &why))
+	    && retarget(&g, topic, r, target, count, true) == RK_OK;
+}
+
+uint64_t
+meta_moving_count(const struct meta_view *v)
+{
+	return st_count(v->txn, META_MOVING);
+}
+
+bool
+meta_partitions_visit(const struct meta_view *v, bool only_moving, struct meta_place_of *next, struct rk_arena *a,
+    meta_partition_visitor *visit, void *arg)
+{
+	struct meta_key first = meta_partition_key(next->topic, next->partition);
+	struct kp_partition_record r;
+	struct st_cursor c;
+	bool more = st_cursor_begin(&c, v->txn, only_moving ? META_MOVING : META_PARTITION, rk_lit(""), meta_key_str(&first));
+
+	for (bool wanted = true; more && wanted; more = st_cursor_next(&c)) {
+		memcpy(next->topic.id, c.key.at, sizeof next->topic.id);
+		int32_t index = (int32_t)rk_get32(c.key.at + sizeof next->topic.id);
+		next->partition = index + 1;
+		rk_arena_reset(a);
+		if (only_moving ? meta_partition(v, next->topic, index, a, &r)
+		    : meta_row_read(&kp_partition_record_d, c.value, a, &r))
+			wanted = visit(arg, &r);
+	}
+	st_cursor_end(&c);
+	return more;
 }
 
 /* --- listing */

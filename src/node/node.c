@@ -49,6 +49,7 @@ connect_layers(struct node *n)
 		.unpacked = node_forward_unpacked,
 		.heartbeat = node_sessions_beat, .ping = serve_ping,
 		.sync_mirror = node_mirror_sync_serve,
+		.describe_moves = node_moves_describe, .report_log_dirs = node_moves_on_report,
 		.producer_id = node_producer_ids_next,
 	};
 	static const struct node_quorum_listener listener = {

@@ -1,4 +1,5 @@
-/* report_log_dirs.c - key 1293: a broker reports its free space and the sizes of its replicas, for repair and balancing. */
+/* report_log_dirs.c - key 1293: a broker reports its free space and the sizes of its replicas, for repair and
+ * balancing. */
 #include "protocol/gen/report_log_dirs.h"
 #include "src/api/handlers.h"
 

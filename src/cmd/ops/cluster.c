@@ -5,12 +5,13 @@
 #include "src/cmd/bundle/support_bundle.h"
 #include "src/cmd/client/request/retry.h"
 #include "src/cmd/json_out.h"
+#include "src/cmd/ops/cluster_moves.h"
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/security/init.h"
 
 enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP,
-	ACT_BALANCE, ACT_DOCTOR, ACT_INIT, ACT_BUNDLE };
+	ACT_BALANCE, ACT_DOCTOR, ACT_INIT, ACT_BUNDLE, ACT_MOVES };
 enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
 enum { IN_REPORTS = 1 << ACT_ID | 1 << ACT_ENDPOINTS | 1 << ACT_API_VERSIONS | 1 << ACT_CAN_STOP };
 static const struct cmd_act acts[] = {
@@ -31,6 +32,8 @@ static const struct cmd_act acts[] = {
         "without TLS and authentication, or add brokers to a cluster that init created."},
     {"support-bundle", "Write the cluster's configs, metadata and metrics and the doctor's findings into one archive, "
         "without secrets or records."},
+    {"moves", "Show the replicas that move between brokers, why, and for how long, and why a repair waits. "
+        "Can also pause automatic repair and balancing."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
@@ -86,7 +89,10 @@ static const struct cmd_opt opts[] = {
 	"Stop collecting after this many seconds, and list what is missing."},
     {"metrics", CMD_TEXT, 0, 0, 1 << ACT_BUNDLE, "HOST:PORT,...", NULL,
 	"Also collect metrics and health checks from these addresses (rookery.http.listeners)."},
-    {"json", CMD_FLAG, CMD_JSON, 0, IN_REPORTS | IN_DOCTOR, NULL, NULL,
+    {"pause", CMD_MAYBE, 0, 0, 1 << ACT_MOVES, "DURATION", NULL,
+	"Start no repair and no balancing for this long, such as 30m, 2h or 1d (default: 1h). Moves in progress finish."},
+    {"resume", CMD_FLAG, 0, 0, 1 << ACT_MOVES, NULL, NULL, "End the pause."},
+    {"json", CMD_FLAG, CMD_JSON, 0, IN_REPORTS | IN_DOCTOR | 1 << ACT_MOVES, NULL, NULL,
 	"Print the result as one JSON object. doctor prints one object on each line, as findings arrive."},
 };
 
@@ -253,6 +259,8 @@ run(struct cmd_args *a)
 		return cmd_say("--config and --command-config cannot be specified together.");
 	if (a->act == ACT_BUNDLE)
 		return cmd_cluster_support_bundle(a);
+	if (a->act == ACT_MOVES)
+		return cmd_cluster_moves(a);
 	if (a->act >= ACT_DRAIN)
 		return day_two(a);
 	if ((a->act == ACT_UNREGISTER || a->act == ACT_UNREGISTER_CONTROLLER) && !cmd_given(a, "id"))

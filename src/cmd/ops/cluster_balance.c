@@ -23,7 +23,7 @@ struct balance {
 	struct cmd_regex *topics; /* NULL: all */
 	int64_t throttle;
 	struct cmd_survey two[2], *s;
-	struct cmd_even e;
+	struct meta_even e;
 	struct step *step;
 	uint32_t steps, arrivals, passed; /* passed: over, since they have changed or were refused */
 	int64_t bytes;
@@ -49,7 +49,7 @@ all_there(const struct balance *b)
 		const struct cmd_site *t = &b->s->site[i];
 		if (t->why != NULL)
 			return cmd_fail(b->a, "cannot balance while broker %d is unreachable: %s", t->id, t->why);
-		if (t->fenced && b->e.broker[i].before[CMD_REPLICAS] > 0)
+		if (t->fenced && b->e.broker[i].before[META_LOAD_REPLICAS] > 0)
 			return cmd_fail(b->a, "cannot balance while broker %d is down: start it, or move its replicas "
 			    "to other brokers: rookery cluster drain %d --wait %s", t->id, t->id, cmd_bootstrap_options(b->a));
 	}
@@ -63,12 +63,12 @@ wish(struct balance *b)
 	uint32_t meant = 0;
 
 	for (uint32_t i = 0; i < b->e.brokers; i++)
-		open += b->e.broker[i].open;
+		open += b->e.broker[i].usable;
 	if (least > rk_max(open, 1))
 		return cmd_fail(b->a, "--min-replicas %" PRId64 ": only %" PRId64 " broker%s can take replicas", least, open,
 		    open == 1 ? "" : "s");
 	for (uint32_t i = 0; i < b->e.parts; i++) {
-		struct cmd_even_part *p = &b->e.part[i];
+		struct meta_even_part *p = &b->e.part[i];
 		bool in = in_scope(b, &b->s->log[i]);
 		meant += in;
 		p->fixed = p->fixed || !in;
@@ -90,14 +90,14 @@ plan(struct balance *b)
 	cmd_layout_of(&b->e, b->s, cmd_number(b->a, "tolerance", CMD_BALANCE_PERCENT));
 	if ((rc = wish(b)) != 0)
 		return rc;
-	cmd_even_plan(&b->e);
+	meta_even_plan(&b->e);
 	b->step = rk_arena_get(&b->s->c.arena, b->e.parts, sizeof *b->step);
 	for (uint32_t i = 0; i < b->e.parts; i++) {
-		const struct cmd_even_part *p = &b->e.part[i];
-		if (p->fixed || (!cmd_even_changes(p) && b->s->log[i].part->leader == b->s->site[p->at[0]].id))
+		const struct meta_even_part *p = &b->e.part[i];
+		if (p->fixed || (!meta_even_changes(p) && b->s->log[i].part->leader == b->s->site[p->at[0]].id))
 			continue;
-		b->step[b->steps++] = (struct step){i, cmd_layout_ids(&b->e, b->s, i), p->bytes * cmd_even_arrivals(p), false};
-		b->arrivals += (uint32_t)cmd_even_arrivals(p);
+		b->step[b->steps++] = (struct step){i, cmd_layout_ids(&b->e, b->s, i), p->bytes * meta_even_arrivals(p), false};
+		b->arrivals += (uint32_t)meta_even_arrivals(p);
 		b->bytes += b->step[b->steps - 1].bytes;
 	}
 	return all_there(b);
@@ -110,7 +110,7 @@ tell_limits(const struct balance *b)
 	uint32_t fixed = 0, few = 0, refuse = 0;
 
 	for (uint32_t i = 0; i < b->e.parts; i++) {
-		const struct cmd_even_part *p = &b->e.part[i];
+		const struct meta_even_part *p = &b->e.part[i];
 		const struct cmd_log *l = &b->s->log[i];
 		fixed += p->fixed && in_scope(b, l);
 		few += p->len < p->want;
@@ -156,7 +156,7 @@ tell_steps(struct balance *b)
 		m[i] = (struct cmd_move){.topic = l->topic->name, .partition = l->part->index, .to = b->step[i].to};
 		printf("  %.*s-%d: %s -> %s (%s)\n", m[i].topic.len, m[i].topic.at, m[i].partition,
 		    cmd_ids_text(a, l->part->replicas, ","), cmd_ids_text(a, m[i].to, ","),
-		    cmd_even_arrivals(&b->e.part[b->step[i].log]) == 0
+		    meta_even_arrivals(&b->e.part[b->step[i].log]) == 0
 		    ? "leader change" : cmd_bytes(b->step[i].bytes, size));
 	}
 	cmd_client_begin(&b->r.c, false);
@@ -209,11 +209,11 @@ fits(const struct balance *b, const struct asked *k, int64_t bytes, int64_t rate
 static bool
 admit(const struct balance *b, const struct step *t, struct asked *in, struct asked *out)
 {
-	const struct cmd_even_part *p = &b->e.part[t->log];
+	const struct meta_even_part *p = &b->e.part[t->log];
 	const struct cmd_site *leader = cmd_survey_site(b->s, b->s->log[t->log].part->leader);
 	struct asked *from = &out[leader == NULL ? p->was[0] : leader - b->s->site];
 
-	if (cmd_even_arrivals(p) == 0)
+	if (meta_even_arrivals(p) == 0)
 		return true;
 	if (!fits(b, from, t->bytes, cmd_layout_needs(p)))
 		return false;
@@ -243,7 +243,7 @@ choose(struct balance *b)
 		if (t->begun || !admit(b, t, in, in + b->e.brokers))
 			continue;
 		t->begun = true;
-		copies = copies || cmd_even_arrivals(&b->e.part[t->log]) > 0;
+		copies = copies || meta_even_arrivals(&b->e.part[t->log]) > 0;
 		b->w.after--;
 		b->w.after_bytes -= t->bytes;
 		wave_add(&b->r, b->s->log[t->log].topic->name, b->s->log[t->log].part->index, t->to);

@@ -20,7 +20,7 @@ struct drain {
 	const char *options; /* of suggested commands */
 	const char *again;   /* of suggested drain commands: the same with --save */
 	struct cmd_survey two[2], *s;
-	struct cmd_even e;
+	struct meta_even e;
 	bool fenced; /* the broker itself */
 	bool opened; /* its directories, just now */
 	bool cordoned;
@@ -68,10 +68,10 @@ is_stuck(const struct drain *d, const struct cmd_part *p)
 
 /* Whether a broker could have had a replica of it, but for its disk. */
 static bool
-lacks_room(const struct cmd_even *e, const struct cmd_even_part *p)
+lacks_room(const struct meta_even *e, const struct meta_even_part *p)
 {
 	for (int32_t b = 0; b < (int32_t)e->brokers; b++)
-		if (e->broker[b].open && !cmd_ids_has((struct cmd_ids){p->at, p->len}, b))
+		if (e->broker[b].usable && !cmd_ids_has((struct cmd_ids){p->at, p->len}, b))
 			return true;
 	return false;
 }
@@ -82,14 +82,14 @@ plan_one(struct drain *d, uint32_t i)
 {
 	struct cmd_reassign *r = &d->r;
 	const struct cmd_log *l = &d->s->log[i];
-	const struct cmd_even_part *p = &d->e.part[i];
+	const struct meta_even_part *p = &d->e.part[i];
 	struct cmd_ids to = cmd_layout_ids(&d->e, d->s, i);
 	bool stays = cmd_ids_has(to, d->id);
 
 	d->leaving += !stays; /* some are on their way already, from an earlier drain */
 	d->bytes += stays ? 0 : p->bytes;
 	*(lacks_room(&d->e, p) ? &d->full : to.len == 1 ? &d->sole : &d->stays) += stays;
-	if (stays && !cmd_even_changes(p))
+	if (stays && !meta_even_changes(p))
 		return;
 	d->before[r->moves] = (struct cmd_move){.topic = l->topic->name,
 	    .partition = l->part->index,
@@ -106,12 +106,12 @@ plan(struct drain *d)
 	struct cmd_survey *s = d->s;
 
 	cmd_layout_of(&d->e, s, CMD_BALANCE_PERCENT);
-	struct cmd_even_broker *self = &d->e.broker[cmd_survey_site(s, d->id) - s->site];
-	self->open = false;
+	struct meta_even_broker *self = &d->e.broker[cmd_survey_site(s, d->id) - s->site];
+	self->usable = false;
 	self->leaving = d->e.only_leaving = true;
 	for (uint32_t i = 0; i < s->logs; i++)
 		d->e.part[i].fixed = !cmd_ids_has(s->log[i].part->replicas, d->id) || is_stuck(d, s->log[i].part);
-	cmd_even_plan(&d->e);
+	meta_even_plan(&d->e);
 	r->move = rk_arena_get(&r->c.arena, s->logs, sizeof *r->move);
 	d->before = rk_arena_get(&r->c.arena, s->logs, sizeof *d->before);
 	r->topic = rk_arena_get(&r->c.arena, s->view.topics, sizeof *r->topic);

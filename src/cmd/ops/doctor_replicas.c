@@ -454,7 +454,7 @@ check_rack_loss(struct cmd_doctor *d)
 
 /* Whether balance would plan; else it is said why not. It never does while a broker is unreachable. */
 static bool
-can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
+can_plan(struct cmd_doctor *d, struct meta_even *e, int64_t percent)
 {
 	struct cmd_survey *s = d->now;
 
@@ -464,9 +464,9 @@ can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 	}
 	cmd_layout_of(e, s, percent);
 	e->only_needed = true;
-	cmd_even_plan(e);
+	meta_even_plan(e);
 	for (uint32_t i = 0; i < s->sites; i++)
-		if (s->site[i].why != NULL || (s->site[i].fenced && e->broker[i].before[CMD_REPLICAS] > 0)) {
+		if (s->site[i].why != NULL || (s->site[i].fenced && e->broker[i].before[META_LOAD_REPLICAS] > 0)) {
 			cmd_doctor_unseen(d, "replica placement: broker %d is unavailable", s->site[i].id);
 			return false;
 		}
@@ -478,7 +478,7 @@ cmd_doctor_racks(struct cmd_doctor *d)
 {
 	const struct cmd_survey *s = d->now;
 	struct cmd_some crowded = {0};
-	struct cmd_even e;
+	struct meta_even e;
 	bool any = false;
 
 	for (uint32_t i = 0; i < s->sites; i++)
@@ -492,7 +492,7 @@ cmd_doctor_racks(struct cmd_doctor *d)
 	if (!any || !can_plan(d, &e, PERCENT))
 		return;
 	for (uint32_t i = 0; i < e.parts; i++)
-		if (cmd_even_arrivals(&e.part[i]) > 0)
+		if (meta_even_arrivals(&e.part[i]) > 0)
 			cmd_some_add(d->arena, &crowded, s->log[i].topic->name, s->log[i].part->index);
 	if (crowded.count == 0)
 		return;
@@ -509,14 +509,14 @@ distance(double a, double b)
 
 /* The broker that is farthest outside the band of a load, of those that the plan brings nearer; -1: none. */
 static int32_t
-farthest(const struct cmd_even *e, enum cmd_load load)
+farthest(const struct meta_even *e, enum meta_load load)
 {
 	double most = e->band[load];
 	int32_t who = -1;
 
 	for (int32_t i = 0; i < (int32_t)e->brokers; i++) {
 		double now = distance(e->broker[i].before[load], e->mean[load]);
-		if (e->broker[i].open && now > most
+		if (e->broker[i].usable && now > most
 		    && distance(e->broker[i].load[load], e->mean[load]) < now - e->band[load] / 10) {
 			most = now;
 			who = i;
@@ -526,9 +526,9 @@ farthest(const struct cmd_even *e, enum cmd_load load)
 }
 
 static void
-uneven(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
+uneven(struct cmd_doctor *d, struct meta_even *e, int64_t percent)
 {
-	static const char *const words[CMD_LOADS] = {"holds %s", "receives %s", "holds %s replicas",
+	static const char *const words[META_LOADS] = {"holds %s", "receives %s", "holds %s replicas",
 	    "is the preferred leader of %s partitions", "is the preferred leader of partitions that receive %s"};
 	const char *text = NULL;
 	char is[32], mean[32], does[100];
@@ -537,10 +537,10 @@ uneven(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 	/* What its mend would not change is no finding. */
 	e->only_needed = false;
 	e->tolerance = (double)rk_min(percent, CMD_BALANCE_PERCENT) / 100;
-	cmd_even_plan(e);
+	meta_even_plan(e);
 	for (uint32_t i = 0; i < e->parts; i++)
-		moves = moves || cmd_even_changes(&e->part[i]);
-	for (enum cmd_load load = 0; load < CMD_LOADS && moves; load++) {
+		moves = moves || meta_even_changes(&e->part[i]);
+	for (enum meta_load load = 0; load < META_LOADS && moves; load++) {
 		e->band[load] *= (double)percent / 100 / e->tolerance;
 		int32_t who = farthest(e, load);
 		if (who < 0)
@@ -571,7 +571,7 @@ cmd_doctor_balance(struct cmd_doctor *d)
 	const struct cmd_survey *s = d->now;
 	int64_t percent = cmd_number(d->a, "tolerance", PERCENT);
 	struct cmd_some misled = {0};
-	struct cmd_even e;
+	struct meta_even e;
 
 	for (uint32_t i = 0; i < s->logs; i++) {
 		const struct cmd_log *l = &s->log[i], *then = cmd_survey_log(d->before, l->topic->name, l->part->index);

@@ -2,47 +2,35 @@
 #include "src/cmd/ops/layout.h"
 #include "src/cmd/ops/drain.h"
 
-/* Directories on one file system tell the same; two disks that look alike are counted as one, which errs to the safe
- * side. */
-static bool
-told_before(const struct cmd_site *b, uint32_t i)
-{
-	for (uint32_t k = 0; k < i; k++)
-		if (b->disk[k].total_bytes == b->disk[i].total_bytes && !b->disk[k].cordoned
-		    && b->disk[k].free_bytes >> 26 == b->disk[i].free_bytes >> 26)
-			return true;
-	return false;
-}
-
 static void
-broker_of(struct cmd_even_broker *to, const struct cmd_survey *s, uint32_t i)
+broker_of(struct meta_even_broker *to, struct cmd_survey *s, uint32_t i)
 {
 	const struct cmd_site *b = &s->site[i];
+	struct rk_space *space = rk_arena_get(&s->c.arena, b->disks + 1, sizeof *space);
+	uint32_t count = 0;
 	bool told = false;
 
-	to->open = !b->fenced && b->why == NULL && !b->cordoned;
+	to->usable = !b->fenced && b->why == NULL && !b->cordoned;
 	to->rack = -1;
 	for (uint32_t k = 0; k <= i && b->rack.len > 0 && to->rack < 0; k++)
 		to->rack = rk_str_eq(s->site[k].rack, b->rack) ? (int32_t)k : -1;
-	for (uint32_t k = 0; k < b->disks; k++) {
-		const struct cmd_disk *d = &b->disk[k];
+	for (const struct cmd_disk *d = b->disk; d < b->disk + b->disks; d++) {
 		told = told || d->err != RK_OK || d->free_bytes >= 0;
-		if (d->err != RK_OK || d->cordoned || d->free_bytes < 0 || told_before(b, k))
-			continue;
-		/* Kafka says the largest number of a file system that has no limit. */
-		to->free_bytes += rk_min(d->free_bytes, INT64_MAX / b->disks);
-		to->spare_bytes += rk_min(rk_max(d->total_bytes, 0), INT64_MAX / b->disks) / 10;
+		if (d->err == RK_OK && !d->cordoned && d->free_bytes >= 0)
+			space[count++] = (struct rk_space){d->total_bytes, d->free_bytes};
 	}
-	to->free_bytes = told ? to->free_bytes : INT64_MAX;
+	struct rk_space sum = meta_even_space(space, count);
+	to->free_bytes = told ? sum.free_bytes : INT64_MAX;
+	to->spare_bytes = sum.total_bytes / 10;
 }
 
 static void
-part_of(struct cmd_even_part *to, const struct cmd_even *e, struct cmd_survey *s, const struct cmd_log *l)
+part_of(struct meta_even_part *to, const struct meta_even *e, struct cmd_survey *s, const struct cmd_log *l)
 {
 	const struct cmd_part *p = l->part;
 	int32_t *was = rk_arena_get(&s->c.arena, (size_t)rk_max(p->replicas.len, 1), sizeof *was);
 
-	*to = (struct cmd_even_part){.was = was,
+	*to = (struct meta_even_part){.was = was,
 	    .bytes = rk_max(l->bytes, 0),
 	    .rate = (int64_t)l->rate,
 	    .fixed = p->moving || p->leader < 0 || p->isr.len < p->replicas.len};
@@ -50,7 +38,7 @@ part_of(struct cmd_even_part *to, const struct cmd_even *e, struct cmd_survey *s
 		int32_t b = (int32_t)(cmd_survey_site(s, p->replicas.at[i]) - s->site);
 		if (!cmd_ids_has(p->removing, p->replicas.at[i]))
 			to->had = cmd_ids_add(was, to->had, (struct cmd_ids){&b, 1});
-		to->fixed = to->fixed || !e->broker[b].open;
+		to->fixed = to->fixed || !e->broker[b].usable;
 	}
 	to->fixed = to->fixed || to->had == 0; /* no cluster says that */
 	to->want = to->had = (int32_t)rk_max(to->had, 1);
@@ -58,9 +46,9 @@ part_of(struct cmd_even_part *to, const struct cmd_even *e, struct cmd_survey *s
 }
 
 void
-cmd_layout_of(struct cmd_even *e, struct cmd_survey *s, int64_t tolerance_percent)
+cmd_layout_of(struct meta_even *e, struct cmd_survey *s, int64_t tolerance_percent)
 {
-	*e = (struct cmd_even){.broker = rk_arena_get(&s->c.arena, s->sites + 1, sizeof *e->broker),
+	*e = (struct meta_even){.broker = rk_arena_get(&s->c.arena, s->sites + 1, sizeof *e->broker),
 	    .part = rk_arena_get(&s->c.arena, s->logs, sizeof *e->part),
 	    .brokers = s->sites,
 	    .parts = s->logs,
@@ -72,9 +60,9 @@ cmd_layout_of(struct cmd_even *e, struct cmd_survey *s, int64_t tolerance_percen
 }
 
 struct cmd_ids
-cmd_layout_ids(const struct cmd_even *e, struct cmd_survey *s, uint32_t i)
+cmd_layout_ids(const struct meta_even *e, struct cmd_survey *s, uint32_t i)
 {
-	const struct cmd_even_part *p = &e->part[i];
+	const struct meta_even_part *p = &e->part[i];
 	int32_t *id = rk_arena_get(&s->c.arena, (size_t)p->len, sizeof *id);
 
 	for (int32_t k = 0; k < p->len; k++)
@@ -83,19 +71,19 @@ cmd_layout_ids(const struct cmd_even *e, struct cmd_survey *s, uint32_t i)
 }
 
 const char *
-cmd_load_text(enum cmd_load d, double v, char to[32])
+cmd_load_text(enum meta_load d, double v, char to[32])
 {
 	char size[24];
 
-	if (d == CMD_REPLICAS || d == CMD_LEADS)
+	if (d == META_LOAD_REPLICAS || d == META_LOAD_LEADS)
 		snprintf(to, 32, "%.0f", v);
 	else
-		snprintf(to, 32, "%s%s", cmd_bytes(v < 1e18 ? (int64_t)v : INT64_MAX, size), d == CMD_BYTES ? "" : "/s");
+		snprintf(to, 32, "%s%s", cmd_bytes(v < 1e18 ? (int64_t)v : INT64_MAX, size), d == META_LOAD_BYTES ? "" : "/s");
 	return to;
 }
 
 void
-cmd_layout_print(const struct cmd_even *e, const struct cmd_survey *s)
+cmd_layout_print(const struct meta_even *e, const struct cmd_survey *s)
 {
 	static const int wide[] = {20, 24, 14, 14};
 
@@ -104,7 +92,7 @@ cmd_layout_print(const struct cmd_even *e, const struct cmd_survey *s)
 	for (uint32_t i = 0; i < e->brokers; i++) {
 		const struct cmd_site *b = &s->site[i];
 		printf("%6d", b->id);
-		for (enum cmd_load d = 0; d < rk_countof(wide); d++) {
+		for (enum meta_load d = 0; d < rk_countof(wide); d++) {
 			char now[32], then[32], both[72];
 			bool same = strcmp(cmd_load_text(d, e->broker[i].before[d], now),
 					cmd_load_text(d, e->broker[i].load[d], then)) == 0;
@@ -117,15 +105,15 @@ cmd_layout_print(const struct cmd_even *e, const struct cmd_survey *s)
 }
 
 int64_t
-cmd_layout_needs(const struct cmd_even_part *p)
+cmd_layout_needs(const struct meta_even_part *p)
 {
-	int32_t come = cmd_even_arrivals(p);
+	int32_t come = meta_even_arrivals(p);
 
 	return come == 0 ? 0 : p->rate * (p->had - 1 + come);
 }
 
 bool
-cmd_layout_passes(const struct cmd_even *e, const struct cmd_survey *s, const struct cmd_args *a, int64_t throttle)
+cmd_layout_passes(const struct meta_even *e, const struct cmd_survey *s, const struct cmd_args *a, int64_t throttle)
 {
 	uint32_t worst = 0;
 	int64_t most = 0;
@@ -139,6 +127,7 @@ cmd_layout_passes(const struct cmd_even *e, const struct cmd_survey *s, const st
 	const struct cmd_log *l = &s->log[worst];
 	cmd_fail(a, "%.*s-%d receives %s, so a new replica would never catch up at %" PRId64 " bytes per second; use "
 	    "--throttle %" PRId64 " or more",
-	    l->topic->name.len, l->topic->name.at, l->part->index, cmd_load_text(CMD_RATE, l->rate, rate), throttle, 2 * most);
+	    l->topic->name.len, l->topic->name.at, l->part->index, cmd_load_text(META_LOAD_RATE, l->rate, rate), throttle,
+	    2 * most);
 	return false;
 }

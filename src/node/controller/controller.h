@@ -95,6 +95,17 @@ bool node_active_is(const struct node *);  /* this is the active controller, and
 bool node_active_others(struct node *);    /* some other node is registered */
 bool node_active_company(const struct node *); /* the active controller has seen one */
 
+/* --- moves.c and move_*.c: repair and balancing (moves.h) */
+bool node_moves_open(struct node *);
+void node_moves_on_record(struct node *, int16_t type, const void *record);
+void node_moves_end_of_turn(struct node *);
+void node_moves_close(struct node *);
+/* Both are of api_node. */
+enum rk_err node_moves_describe(struct api_call *, const struct kp_describe_moves_req *,
+    struct kp_describe_moves_res *);
+enum rk_err node_moves_on_report(struct api_call *, const struct kp_report_log_dirs_req *,
+    struct kp_report_log_dirs_res *);
+
 /* --- roles.c: what a node says of itself; the registration of its controller */
 struct kp_controller_registration_req;
 struct kp_broker_registration_req;

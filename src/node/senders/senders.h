@@ -68,6 +68,12 @@ void node_clocks_on_record(struct node *, int16_t type, const void *record);
 void node_clocks_on_snapshot(struct node *);
 void node_clocks_close(struct node *);
 
+/* --- dir_reports.c */
+bool node_dir_reports_open(struct node *);
+void node_dir_reports_on_record(struct node *, int16_t type, const void *record);
+void node_dir_reports_on_snapshot(struct node *);
+void node_dir_reports_close(struct node *);
+
 /* --- lag.c */
 bool node_lag_open(struct node *);
 void node_lag_close(struct node *); /* as node_txn_close */
