@@ -10,7 +10,7 @@
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/remove_raft_voter.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/moves/cl_moves.h"
 
 enum { CREATE_TOPICS = 19, DELETE_TOPICS = 20, ALTER_REPLICA_LOG_DIRS = 34, CREATE_PARTITIONS = 37, ELECT_LEADERS = 43,
 	INCREMENTAL_ALTER_CONFIGS = 44, ALTER_PARTITION_REASSIGNMENTS = 45, ADD_RAFT_VOTER = 80, REMOVE_RAFT_VOTER = 81 };
@@ -196,7 +196,7 @@ reassign(struct cl *cl)
 	if (cl->plan.fault[CL_DAMAGE] > 0 && cl->plan.factor < (int16_t)cl->plan.brokers)
 		return;
 	for (uint32_t i = 0; i < cl->nodes; i++)
-		if (cl->node[i].broker)
+		if (cl->node[i].broker && !cl_moves_is_lost(&cl->node[i]))
 			to[n++] = cl->node[i].id;
 	for (int32_t i = n - 1; i > 0; i--) {
 		int32_t k = (int32_t)sim_below(cl->sim, i + 1), id = to[i];

@@ -3,7 +3,7 @@
  * No disk was rolled back in those cases, so the checkers still expect every committed record. */
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/keys.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/moves/cl_moves.h"
 
 enum { UNCLEAN = 1, TIMEOUT_MS = 5000 };
 
@@ -36,7 +36,7 @@ follow_advice(void *arg, bool lost)
 	if (lost || cl->ending || cl->chaos)
 		return;
 	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
-		if (n->broker && n->state != CL_UP)
+		if (n->broker && n->state != CL_UP && !cl_moves_is_lost(n))
 			return;
 	cl_elect_unclean(cl, cl_some_broker(cl), cl->elector.topic, cl->elector.partition);
 }

@@ -16,6 +16,7 @@
 #include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/cluster/cl_hang.h"
 #include "tests/sim/cluster/cl_load.h"
+#include "tests/sim/moves/cl_moves.h"
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cl_progress.h"
 #include "tests/sim/cluster/cl_racks.h"
@@ -399,6 +400,7 @@ play(struct cl *cl)
 
 	cl_plan(cl);
 	cl_racks_plan(cl);
+	cl_moves_plan(cl);
 	cl_ambush_plan(cl);
 	cl_snapshots_plan(cl);
 	soak_plan(cl);
@@ -426,6 +428,7 @@ play(struct cl *cl)
 	cl_outage_play(cl);
 	cl_hang_play(cl);
 	cl_racks_play(cl);
+	cl_moves_begin(cl);
 	cl_admin_start(cl);
 	cl_chaos_start(cl);
 	cl_config_start(cl);
@@ -435,6 +438,7 @@ play(struct cl *cl)
 	cl->stalls->faults_end_us = cl->sim->now_us + cl->plan.chaos_us;
 	(void)!until(cl, cl->plan.chaos_us + 20 * SECOND, cl->sim->now_us >= cl->stalls->faults_end_us);
 	cl_progress_heal(cl);
+	cl_moves_finish(cl);
 	cl->healed_us = cl->sim->now_us;
 	(void)!until(cl, 2 * SECOND, false);
 	cl->producing = false;
@@ -543,7 +547,7 @@ static const struct mode {
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
 	{ "--tenants", &cl_tenants }, { "--state", &cl_state }, { "--aim", &cl_aim }, { "--hang", &cl_hang },
 	{ "--small", &sim_small }, { "--soak", &cl_soak }, { "--clocks", &cl_clocks }, { "--impaired", &cl_impaired },
-	{ "--snapshots", &cl_snapshots },
+	{ "--snapshots", &cl_snapshots }, { "--moves", &cl_moves },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -613,7 +617,7 @@ alone(void)
 		uint64_t count;
 	} twice[] = { { "--snapshots", 4 }, { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 },
 		{ "--babble", 4 }, { "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 }, { "--hang", 3 },
-		{ "--rights --tenants", 3 } };
+		{ "--rights --tenants", 3 }, { "--moves", 2 } };
 	int bad = 0;
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {

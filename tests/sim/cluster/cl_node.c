@@ -7,6 +7,7 @@
 #include "storage/log/log_in.h"
 #include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/cluster/cl_corrupt.h"
+#include "tests/sim/moves/cl_moves.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_racks.h"
 #include "tests/sim/world/limits.h"
@@ -304,7 +305,7 @@ configure(struct cl_node *n)
 	else
 		k = pair(a, at, k, "listeners=%s://%s:%d%s", n->broker ? "PLAINTEXT" : "CONTROLLER", n->host,
 		    n->broker ? 9092 : 9093, users);
-	int32_t rack = n->broker ? cl_racks_assign(n) : -1;
+	int32_t rack = !n->broker ? -1 : cl_moves ? cl_moves_rack(n) : cl_racks_assign(n);
 	if (rack >= 0)
 		k = pair(a, at, k, "broker.rack=r%d", rack);
 	k = storage(a, at, k, n);
