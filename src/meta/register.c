@@ -3,6 +3,7 @@
 #include "src/meta/image.h"
 #include "src/meta/feature_list.h"
 #include "src/meta/mirror/store.h"
+#include "src/meta/own_configs.h"
 #include "base/logging/rare.h"
 #include "base/say.h"
 #include "protocol/desc.h"
@@ -316,6 +317,18 @@ meta_allocate_producer_ids(struct meta_plan *p, const struct kp_allocate_produce
 	res->producer_id_len = ID_BLOCK;
 }
 
+/* A cordon is about the disks of the broker that leaves, not about the next broker with its ID. Kafka keeps it. */
+static void
+remove_cordon(struct meta_plan *p, int32_t broker)
+{
+	struct kp_config_record r = { .resource_type = META_OF_BROKER, .name = rk_lit("cordoned.log.dirs"),
+		.resource_name = rk_arena_print(p->arena, "%" PRId32, broker), .value = RK_STR_NULL };
+	struct rk_str value;
+
+	if (r.resource_name.len > 0 && meta_config(&p->view, r.resource_type, r.resource_name, r.name, &value))
+		meta_plan_config(p, &r);
+}
+
 void
 meta_unregister_broker(struct meta_plan *p, const struct kp_unregister_broker_req *q,
     struct kp_unregister_broker_res *res)
@@ -332,6 +345,7 @@ meta_unregister_broker(struct meta_plan *p, const struct kp_unregister_broker_re
 	struct kp_unregister_broker_record r = { .broker_id = b.broker_id, .broker_epoch = b.broker_epoch };
 	meta_plan_change_all(p, b.broker_id, &how);
 	meta_plan_add(p, KP_UNREGISTER_BROKER_RECORD, &r);
+	remove_cordon(p, b.broker_id);
 }
 
 static bool
