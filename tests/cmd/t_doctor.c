@@ -132,8 +132,8 @@ printed(void (*check)(struct cmd_doctor *), struct cmd_survey *before, struct cm
 {
 	static char text[2000];
 	static struct cmd_triage triage;
-	static const struct cmd_opt tolerance = {.name = "tolerance"};
-	struct cmd_args args = {.spec = &(struct cmd_spec){.opt = &tolerance, .count = 1}};
+	static const struct cmd_opt options[] = {{.name = "tolerance"}, {.name = "bootstrap-controller"}};
+	struct cmd_args args = {.spec = &(struct cmd_spec){.opt = options, .count = rk_countof(options)}};
 	struct cmd_doctor d = {.a = &args, .before = before, .now = now, .arena = &a, .connect = "-b x", .check = "c",
 		.triage = &triage};
 	FILE *output = d.out = tmpfile();
@@ -290,13 +290,12 @@ START_TEST(drain_is_suggested_only_if_it_can_move_a_replica)
 	HAS(text, "or: rookery cluster drain 2 --wait");
 
 	text = brokers_check(site, site, 2, 1);
-	HAS(text, "add a broker to replace broker 2, if that one is permanently lost. No existing broker can take");
+	HAS(text, "or: rookery cluster replace 2 -b x");
 	LACKS(text, "drain");
 
 	text = brokers_check(site, site, 3, -1); /* there is no leader to copy from */
 	HAS(text, "broker 2 is down");
 	LACKS(text, "drain");
-	LACKS(text, "add a broker");
 
 	site[2].cordoned = true;
 	text = brokers_check(site, site, 3, 1);
@@ -315,7 +314,8 @@ START_TEST(a_cordoned_broker_is_a_finding_only_if_a_usual_topic_cannot_be_placed
 
 	text = topic_check(cmd_doctor_cordoned, site, &two, 1);
 	ck_assert_str_eq(text, "");
-	ck_assert_str_eq(notes, "note: c: broker 2 is cordoned (cordoned.log.dirs), so it gets no new partitions\n");
+	ck_assert_str_eq(notes, "note: c: broker 2 is cordoned (cordoned.log.dirs), so it gets no new partitions\n"
+	    "  fix: rookery configs --alter --broker 2 --delete-config cordoned.log.dirs -b x\n");
 }
 END_TEST
 

@@ -22,7 +22,7 @@ from waiting import until
 SUITES = [
     ("backup|upgrade|recovery", "(?!New addresses).*", "compat/test_manual.py"),
     ("recovery", "New addresses for all controllers", "interop/ops/test_client_health.py"),
-    ("cluster", "(Prepare a new|Add a|Remove a|Grow|Convert) .*", "compat/test_manual.py"),
+    ("cluster", "(Restart|Prepare a new|Add a|Retire|Grow|Convert) .*", "compat/test_manual.py"),
     ("cluster", r"Prepare the machines|\d\. .*", "compat/test_guides.py"),
     ("connect", ".*", "interop/connect/test_manual.py"),
     ("quickstart", ".*", "compat/test_guides.py"),

@@ -37,7 +37,7 @@ def take(heading):
 
 def test_coverage(check):
     headings, source = [*sections("quickstart"), *sections("cluster")], Path(__file__).read_text()
-    ours = headings[:headings.index("Prepare a new node")]  # test_manual.py runs the rest of doc/cluster.md
+    ours = headings[:headings.index("Restart the cluster")]  # test_manual.py runs the rest of doc/cluster.md
     check.equal("every section with examples has a case", [x for x in ours if f'take("{x}")' not in source], [])
 
 

@@ -1,6 +1,6 @@
 """Runs the operator's procedures in the manual, command by command, on nodes that are written to meanwhile.
 
-The commands are the page's, run by bash. Only paths and the nodes' names are replaced, and systemctl, apt and runuser have
+The commands are the page's, run by bash. Only paths and the nodes' names are replaced, and systemctl, apt, ssh and runuser have
 stand-ins. The old release is the last one in tests/compat/releases.
 """
 import functools
@@ -10,11 +10,13 @@ import shutil
 import socket
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from cluster import ROOKERY, ROOT, Cluster, Member, sh
 from raw import batch
+from remote import Remote
 from sharing import rookery
 from traffic import PROBE, Probe, check_probes, wait_acks
 from upgrading import PREVIOUS
@@ -33,7 +35,7 @@ def chapters(file, first=None, after=None):
             for title, text in zip(parts[::2], parts[1::2])}
 
 
-page = {**chapters("README", "Check the cluster", "Documentation"), **chapters("doc/cluster.md", "Prepare a new node"),
+page = {**chapters("README", "Check the cluster", "Documentation"), **chapters("doc/cluster.md", "Restart the cluster"),
         **chapters("doc/backup.md"), **chapters("doc/upgrade.md"), **chapters("doc/recovery.md")}
 covered = {"New addresses for all controllers"}  # by test_client_health.py
 used, variables = set(), {}  # of one case: the blocks that it has run, and their shell variables
@@ -71,6 +73,7 @@ class Machine(Member):
         for x in "etc/rookery", "var/lib/rookery", "backup", "bin":
             os.makedirs(os.path.join(self.folder, x))
         os.symlink(ROOKERY, f"{self.folder}/bin/rookery")
+        Remote.install(f"{self.folder}/bin")
 
     def command(self, *argv):
         return [self.program, *argv]
@@ -147,6 +150,7 @@ class Nodes(Cluster):
     def __init__(self, folder, check, count=3, dynamic=True):
         super().__init__(folder, ["rookery"] * count, dynamic=dynamic)
         self.check, self.probes, self.gone = check, [], set()
+        Remote(lambda host, words: next(m for m in self.members if m.addr == host).stand_in(words))
 
     def brokers(self):
         return [m for m in super().brokers() if m.id not in self.gone]
@@ -272,9 +276,8 @@ def test_releases(nodes, check):
         m.program = c.old_program
     c.begin()
     for title in "Rolling upgrade", "Downgrade", "Rolling upgrade":
-        for m in c.members:
-            m.types(page[title][0])
-            c.goes_on()
+        c[1].types(page[title][0])
+        c.goes_on()
         check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(c.old_program if title == "Downgrade" else ROOKERY)})
     assert until(lambda: not c[1].shell(page["Raise the feature levels"][0][1])[0])  # voters tell their versions seconds after an election
     c[1].types(page["Raise the feature levels"][0])
@@ -284,7 +287,7 @@ def test_releases(nodes, check):
 
 # --- doc/cluster.md
 
-@covers("Prepare a new node", "Add a broker", "Remove a broker")
+@covers("Prepare a new node", "Add a broker", "Retire a node")
 def test_brokers(nodes, check):
     c = nodes().begin()
     m, file = c.add("rookery", "broker"), page["Prepare a new node"][0]
@@ -294,27 +297,27 @@ def test_brokers(nodes, check):
     m.types(page["Add a broker"][0])
     check("a fourth broker has replicas", until(lambda: c.holds(4)), f"{c.holds(4)}")
     c.goes_on()
-    m.types(page["Remove a broker"][0])
+    c[1].types(page["Retire a node"][0])
     c.gone.add(4)
     check("it is gone, and has none", until(lambda: not c.holds(4) and c.net + "4" not in rookery(c, "cluster", "list-endpoints", "--include-fenced-brokers")))
     c.has_all("a broker more, and less")
 
 
-@covers("Convert a static quorum to a dynamic quorum", "Add a controller", "Remove a controller")
+@covers("Convert a static quorum to a dynamic quorum", "Restart the cluster", "Add a controller")
 def test_voters(nodes):
     c = nodes(dynamic=False).begin()
-    raised, restart = page["Convert a static quorum to a dynamic quorum"]
+    raised, edit = page["Convert a static quorum to a dynamic quorum"]
     assert until(lambda: not c[1].shell(raised[0] + " --dry-run")[0])  # voters tell their versions seconds after an election
     c[1].types(raised)
     for m in c.members:
-        m.types(restart)
+        m.types(edit)
+    c[1].types(page["Restart the cluster"][0])
     c.dynamic = True
     for m in c.new("broker,controller"), c.new("controller"):
         m.types(page["Add a controller"][0])
     c.votes("a static quorum has become dynamic, and has grown", 1, 2, 3, 4, 5)
-    less = page["Remove a controller"][0]
-    c[5].types(less)
-    c[4].types(less[:2] + page["Remove a broker"][0] + less[3:])
+    (retire,) = page["Retire a node"][0]
+    c[1].types([retire.replace("retire 4", "retire 5"), retire])
     c.gone.add(4)
     c.votes("it has shrunk", 1, 2, 3)
     c.has_all("voters more, and less")
@@ -377,8 +380,12 @@ def replace_node(nodes, dynamic):
     c, what = nodes(dynamic=dynamic).begin(), f"a new node in a {'dynamic' if dynamic else 'static'} quorum"
     c[3].lose()
     c.goes_on()
-    for block in page["Lost node"][:1 + dynamic]:
-        c[3].types(block)
+    (replace,) = page["Lost node"]
+    steps = re.findall(r"^ +((?:runuser|systemctl) .*)", c[1].shell(replace[0] + " --dry-run")[1], re.M)
+    with ThreadPoolExecutor() as pool:
+        replacing = pool.submit(c[1].types, replace)
+        c[3].types(steps)
+        assert "Node 3 is complete" in replacing.result()[0]
     c[2].kill()
     c.goes_on()
     assert c[2].activate()
@@ -401,7 +408,7 @@ def test_not_replaced(nodes, check):
     c.begin()[4].lose()
     c.gone.add(4)
     had = c.holds(4)
-    c[4].types(page["Remove a broker"][0])
+    c[1].types(page["Retire a node"][0])
     check("a lost broker's replicas go to the others", had and until(lambda: not c.holds(4)))
     c.has_all("it is not replaced")
 

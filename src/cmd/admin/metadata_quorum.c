@@ -1,10 +1,9 @@
 /* metadata_quorum.c - rookery metadata-quorum: shows the metadata quorum, adds and removes
  * controllers. */
-#include "protocol/gen/add_raft_voter.h"
 #include "protocol/gen/describe_quorum.h"
-#include "protocol/gen/remove_raft_voter.h"
 #include <ctype.h>
 #include <unistd.h>
+#include "src/cmd/admin/membership.h"
 #include "src/cmd/bootstrap.h"
 #include "src/cmd/client/view.h"
 #include "src/cmd/conf.h"
@@ -284,30 +283,25 @@ forget_one(const struct cmd_args *a, struct cmd_client *c, int32_t id)
 static int
 remove_one(const struct cmd_args *a, struct cmd_client *c)
 {
-	struct kp_remove_raft_voter_req req;
-	struct kp_remove_raft_voter_res res;
 	const char *directory = cmd_text(a, "controller-directory-id");
+	int32_t id = (int32_t)cmd_number(a, "controller-id", -1);
+	struct rk_uuid directory_id;
 
-	kp_defaults(kp_api(KP_REMOVE_RAFT_VOTER)->req, &req);
-	req.cluster_id = RK_STR_NULL;
-	req.voter_id = (int32_t)cmd_number(a, "controller-id", -1);
-	if (req.voter_id < 0)
-		return cmd_say("Invalid negative --controller-id: %d", req.voter_id);
-	if (!rk_uuid_parse(rk_str_of(directory), &req.voter_directory_id))
+	if (id < 0)
+		return cmd_say("Invalid negative --controller-id: %d", id);
+	if (!rk_uuid_parse(rk_str_of(directory), &directory_id))
 		return cmd_say("Failed to parse --controller-directory-id: Input string `%s` decoded "
 			    "as %zu bytes, which is not equal to the expected 16 bytes of a "
 			    "base64-encoded UUID",
 		    directory, strlen(directory) * 3 / 4);
 	if (cmd_given(a, "dry-run")) {
-		printf("DRY RUN of removing KRaft controller %d with directory id %s\n",
-		    req.voter_id, directory);
-		return forget_one(a, c, req.voter_id);
+		printf("DRY RUN of removing KRaft controller %d with directory id %s\n", id, directory);
+		return forget_one(a, c, id);
 	}
-	if (!cmd_client_call(c, CMD_DECIDER, KP_REMOVE_RAFT_VOTER, &req, &res)
-	    || !cmd_client_good(c, res.error_code, res.error_message))
+	if (!cmd_remove_voter(c, id, directory_id))
 		return wrong(a, c);
-	printf("Removed KRaft controller %d with directory id %s\n", req.voter_id, directory);
-	return forget_one(a, c, req.voter_id);
+	printf("Removed KRaft controller %d with directory id %s\n", id, directory);
+	return forget_one(a, c, id);
 }
 
 /* The address of a listener in one of the two lists; an empty host is this machine. */
@@ -425,20 +419,15 @@ replace_wildcards(const char *path, struct rk_arena *arena, struct kp_add_raft_v
 static int
 add_one(const struct cmd_args *a, struct cmd_client *c)
 {
-	struct kp_add_raft_voter_req req;
-	struct kp_add_raft_voter_res res;
+	struct kp_add_raft_voter_req req = {0};
 	char id[RK_UUID_TEXT];
 	int rc;
 
-	kp_defaults(kp_api(KP_ADD_RAFT_VOTER)->req, &req);
-	req.cluster_id = RK_STR_NULL;
-	req.timeout_ms = 60000;
 	if ((rc = own_identity(c, &req)) != 0)
 		return rc;
 	replace_wildcards(cmd_text(a, "command-config"), &c->arena, &req);
 	if (!cmd_given(a, "dry-run")
-	    && (!cmd_client_call(c, CMD_DECIDER, KP_ADD_RAFT_VOTER, &req, &res)
-		|| !cmd_client_good(c, res.error_code, res.error_message)))
+	    && !cmd_add_voter(c, req.voter_id, req.voter_directory_id, req.listeners.at, req.listeners.len))
 		return wrong(a, c);
 	printf(cmd_given(a, "dry-run")
 		   ? "DRY RUN of adding controller %d with directory id %s and endpoints: "

@@ -14,6 +14,7 @@
 #include "src/cmd/bundle/support_bundle.h"
 
 enum { TIMEOUT_MAX_S = 3600, NODES_MAX = 1000, ENDPOINTS_MAX = 100, WORDS_MAX = 16, REASON_MAX = 300, PAGE = 2000 };
+enum { TIMEOUT_S = 30 };
 enum target { BROKERS = 1, CONTROLLERS = 2, EITHER = 3 };
 
 /* With both kinds of bootstrap addresses, a command that accepts either uses the brokers. */
@@ -183,7 +184,7 @@ run_http(struct cmd_job *job)
 
 	if (!parse_address(&source, it->address))
 		return cmd_say("the address is not HOST:PORT");
-	char *body = cmd_source_fetch(&source, it->route, cmd_number(it->bundle->args, "timeout", 0) * 1000, &len);
+	char *body = cmd_source_fetch(&source, it->route, cmd_number(it->bundle->args, "timeout", TIMEOUT_S) * 1000, &len);
 	if (body == NULL)
 		return cmd_say("%s", source.why);
 	if (source.status != 200 && source.status != 503)
@@ -414,7 +415,7 @@ check_options(struct bundle *b, char **endpoint, uint32_t endpoints)
 	struct cmd_props props = { .count = 0 };
 	struct stat st;
 
-	if (cmd_number(a, "timeout", 0) < 1 || cmd_number(a, "timeout", 0) > TIMEOUT_MAX_S)
+	if (cmd_number(a, "timeout", TIMEOUT_S) < 1 || cmd_number(a, "timeout", TIMEOUT_S) > TIMEOUT_MAX_S)
 		return cmd_usage(a, "argument --timeout: must be from 1 to 3600");
 	if (endpoints > ENDPOINTS_MAX)
 		return cmd_fail(a, "--metrics lists %u addresses; the maximum is %d", endpoints, ENDPOINTS_MAX);
@@ -431,7 +432,7 @@ check_options(struct bundle *b, char **endpoint, uint32_t endpoints)
 static int
 collect(struct bundle *b, const char *path, const char *stamp, char **endpoint, uint32_t endpoints)
 {
-	int64_t limit_ms = cmd_number(b->args, "timeout", 0) * 1000;
+	int64_t limit_ms = cmd_number(b->args, "timeout", TIMEOUT_S) * 1000;
 	char *collected = NULL, *missing = NULL;
 	size_t collected_len, missing_len;
 

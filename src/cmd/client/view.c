@@ -311,8 +311,8 @@ cmd_view_free(struct cmd_view *v)
 	memset(v, 0, sizeof *v);
 }
 
-bool
-cmd_view_quorum(struct cmd_client *c, struct kp_describe_quorum_res *res)
+static bool
+describe_quorum(struct cmd_client *c, bool registrations, struct kp_describe_quorum_res *res)
 {
 	struct kp_describe_quorum_req_topics_partitions p = {.partition_index = 0};
 	struct kp_describe_quorum_req_topics t = {.topic_name = rk_lit("__cluster_metadata")};
@@ -323,6 +323,7 @@ cmd_view_quorum(struct cmd_client *c, struct kp_describe_quorum_res *res)
 	req.topics.len = 1;
 	t.partitions.at = &p;
 	t.partitions.len = 1;
+	req.include_registrations = registrations;
 	if (!cmd_client_call(c, CMD_DECIDER, KP_DESCRIBE_QUORUM, &req, res)
 	    || !cmd_client_good(c, res->error_code, res->error_message))
 		return false;
@@ -331,6 +332,18 @@ cmd_view_quorum(struct cmd_client *c, struct kp_describe_quorum_res *res)
 		    "the DescribeQuorum response does not contain the metadata partition");
 	struct kp_describe_quorum_res_topics_partitions *q = &res->topics.at[0].partitions.at[0];
 	return cmd_client_good(c, q->error_code, q->error_message);
+}
+
+bool
+cmd_view_quorum(struct cmd_client *c, struct kp_describe_quorum_res *res)
+{
+	return describe_quorum(c, false, res);
+}
+
+bool
+cmd_view_registrations(struct cmd_client *c, struct kp_describe_quorum_res *res)
+{
+	return describe_quorum(c, true, res);
 }
 
 static struct cmd_place *

@@ -51,6 +51,8 @@ void cmd_view_free(struct cmd_view *);
 /* DescribeQuorum of the metadata partition, which the answer speaks of when this is true. */
 struct kp_describe_quorum_res;
 rk_must_use bool cmd_view_quorum(struct cmd_client *, struct kp_describe_quorum_res *);
+/* The same with the nodes' registrations. Kafka and earlier releases leave those out. */
+rk_must_use bool cmd_view_registrations(struct cmd_client *, struct kp_describe_quorum_res *);
 
 bool cmd_ids_has(struct cmd_ids, int32_t id);
 /* Adds to the n ids those of more that are not there yet; returns how many there are then. */

@@ -1,18 +1,17 @@
 /* cluster.c - rookery cluster: the cluster's id and endpoints; unregistering nodes; the options of day-two work. */
 #include "protocol/gen/describe_cluster.h"
-#include "protocol/gen/unregister_broker.h"
-#include "protocol/gen/unregister_controller.h"
 #include "src/cmd/bundle/support_bundle.h"
-#include "src/cmd/client/request/retry.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/ops/cluster_moves.h"
 #include "src/cmd/ops/doctor.h"
-#include "src/cmd/ops/drain.h"
+#include "src/cmd/ops/jobs/job.h"
 #include "src/cmd/security/init.h"
 
 enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP,
-	ACT_BALANCE, ACT_DOCTOR, ACT_INIT, ACT_BUNDLE, ACT_MOVES };
+	ACT_REPLACE, ACT_RETIRE, ACT_RESTART, ACT_BALANCE, ACT_DOCTOR, ACT_INIT, ACT_BUNDLE, ACT_MOVES };
 enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
+enum { IN_CAN_STOP = 1 << ACT_CAN_STOP, IN_RETIRE = 1 << ACT_RETIRE, IN_RESTART = 1 << ACT_RESTART };
+enum { IN_JOBS = 1 << ACT_REPLACE | IN_RETIRE | IN_RESTART };
 enum { IN_REPORTS = 1 << ACT_ID | 1 << ACT_ENDPOINTS | 1 << ACT_API_VERSIONS | 1 << ACT_CAN_STOP };
 static const struct cmd_act acts[] = {
     {"cluster-id", "Print the cluster ID."},
@@ -22,8 +21,13 @@ static const struct cmd_act acts[] = {
     {"list-endpoints", "List the addresses of the brokers or controllers."},
     {"api-versions", "Show the API versions that each broker or controller supports."},
     {"drain", "drain ID: move all replicas and leaders off a broker, or back to it (--undo)."},
-    {"can-stop", "can-stop ID: check whether a broker can be stopped safely. Exits with 0 if it can, 1 if it cannot, "
+    {"can-stop", "can-stop ID: check whether a node can be stopped safely. Exits with 0 if it can, 1 if it cannot, "
         "and 2 if the check failed."},
+    {"replace", "replace ID: let a new node with empty disks take the place of a lost one, also in the quorum."},
+    {"retire", "retire ID: move all replicas off a node, remove it from the quorum, and unregister it once it "
+        "has stopped."},
+    {"restart", "restart --exec COMMAND: restart all nodes without downtime, a rack at a time and the active "
+        "controller last."},
     {"balance", "Reassign replicas and leaders to even out size, write rate and counts across brokers, and to spread "
         "replicas across racks."},
     {"doctor", "Diagnose problems and print a fix for each. Exits with 0 if there are none, 1 if there are, and 2 if "
@@ -48,20 +52,29 @@ static const struct cmd_opt opts[] = {
 	"The ID of the broker or controller to unregister."},
     {"include-fenced-brokers", CMD_FLAG, 0, 0, 1 << ACT_ENDPOINTS, NULL, NULL,
 	"Also list fenced brokers."},
-    {"wait", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL, "Wait until the reassignments finish, and show their progress."},
-    {"accept-downtime", CMD_FLAG, 0, 0, 1 << ACT_CAN_STOP, NULL, NULL,
-	"Exit with 0 if waiting cannot make the stop safer, as when the broker has a partition's only replica."},
+    {"wait", CMD_FLAG, 0, 0, IN_DRAIN | IN_CAN_STOP, NULL, NULL,
+	"drain: wait until the reassignments finish, and show their progress. can-stop: wait until the node can be "
+	"stopped, unless waiting cannot help."},
+    {"accept-downtime", CMD_FLAG, 0, 0, IN_CAN_STOP | IN_RESTART, NULL, NULL,
+	"Allow a stop that waiting cannot make safer, as when the broker has a partition's only replica."},
+    {"accept-loss", CMD_FLAG, 0, 0, 1 << ACT_REPLACE, NULL, NULL,
+	"Replace the node even if it has the only copy of some records, which are then lost."},
+    {"exec", CMD_TEXT, 0, 0, IN_RETIRE | IN_RESTART, "COMMAND", NULL,
+	"The shell command that restarts a node, or with retire stops it for good. It gets the node in the environment "
+	"variables NODE_ID and NODE_HOST."},
+    {"nodes", CMD_TEXT, 0, 0, IN_RESTART, "ID,...", NULL, "Restart only these nodes."},
     {"undo", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL,
 	"Move the drained replicas back to the broker. With --wait, also restore its leaders."},
-    {"dry-run", CMD_FLAG, 0, 0, IN_DRAIN | IN_BALANCE, NULL, NULL,
-	"Print the plan, also as JSON for reassign-partitions, without executing it."},
-    {"throttle", CMD_LONG, CMD_SIZE, 0, IN_DRAIN | IN_BALANCE, "THROTTLE", NULL,
-	"Replication throttle in bytes per second, for each broker and direction (default: none for drain, 50000000 "
-	"for balance). It is removed at the end; drain removes it only with --wait."},
+    {"dry-run", CMD_FLAG, 0, 0, IN_DRAIN | IN_BALANCE | IN_JOBS, NULL, NULL,
+	"Print the plan without executing it. drain and balance also print it as JSON for reassign-partitions."},
+    {"throttle", CMD_LONG, CMD_SIZE, 0, IN_DRAIN | IN_RETIRE | IN_BALANCE, "THROTTLE", NULL,
+	"Replication throttle in bytes per second, for each broker and direction (default: 50000000 for balance, "
+	"otherwise none). It is removed at the end; drain removes it only with --wait."},
     {"save", CMD_TEXT, 0, 0, IN_DRAIN, "FILE", NULL,
 	"The file that stores the original assignment for --undo (default: drain-ID.json)."},
-    {"sample", CMD_INT, 0, 0, IN_DRAIN | IN_BALANCE | IN_DOCTOR, "SECONDS", NULL,
-	"How long to sample the cluster to measure rates (default: 2 for drain, otherwise 10). 0 skips sampling."},
+    {"sample", CMD_INT, 0, 0, IN_DRAIN | IN_RETIRE | IN_BALANCE | IN_DOCTOR, "SECONDS", NULL,
+	"How long to sample the cluster to measure rates (default: 2 for drain and retire, otherwise 10). 0 skips "
+	"sampling."},
     {"tolerance", CMD_INT, 0, 0, IN_BALANCE | IN_DOCTOR, "PERCENT", NULL,
 	"How far a broker's load can deviate from the mean, in percent (default: 10 for balance, 25 for doctor)."},
     {"topic", CMD_TEXT, 0, 0, IN_BALANCE, "TOPIC,...", NULL, "Move only these topics: names or regular expressions."},
@@ -85,8 +98,9 @@ static const struct cmd_opt opts[] = {
 	"The log.dirs of each node. With a relative path, a node must be started in its directory."},
     {"output", CMD_TEXT, 0, 0, 1 << ACT_BUNDLE, "FILE", NULL,
 	"The archive to create. It must not exist (default: rookery-support-TIME.tar.gz)."},
-    {"timeout", CMD_INT, 0, 0, 1 << ACT_BUNDLE, "SECONDS", "30",
-	"Stop collecting after this many seconds, and list what is missing."},
+    {"timeout", CMD_INT, 0, 0, 1 << ACT_BUNDLE | IN_CAN_STOP | IN_JOBS, "SECONDS", NULL,
+	"support-bundle: stop collecting after this many seconds, and list what is missing (default: 30). Otherwise: how "
+	"long to wait for a node at each step (default: 600 for restart, otherwise no limit)."},
     {"metrics", CMD_TEXT, 0, 0, 1 << ACT_BUNDLE, "HOST:PORT,...", NULL,
 	"Also collect metrics and health checks from these addresses (rookery.http.listeners)."},
     {"pause", CMD_MAYBE, 0, 0, 1 << ACT_MOVES, "DURATION", NULL,
@@ -113,19 +127,16 @@ cluster_id(const struct cmd_args *a, struct cmd_client *c)
 static int
 unregister(const struct cmd_args *a, struct cmd_client *c)
 {
-	struct kp_unregister_broker_req req = {.broker_id = (int32_t)cmd_number(a, "id", -1)};
-	struct kp_unregister_broker_res res;
+	int32_t id = (int32_t)cmd_number(a, "id", -1);
+	bool known;
 
-	if (!cmd_request(c, CMD_DECIDER, KP_UNREGISTER_BROKER, &req, &res, &res.error_code)) {
-		if (c->err != RK_UNSUPPORTED_VERSION)
+	if (!cmd_unregister_broker(c, id, &known)) {
+		if (known)
 			return cmd_fail(a, "%s", c->why);
-		printf(
-		    "The target cluster does not support the broker unregistration API.\n");
+		printf("The target cluster does not support the broker unregistration API.\n");
 		return 1;
 	}
-	if (!cmd_client_good(c, res.error_code, res.error_message))
-		return cmd_fail(a, "%s", c->why);
-	printf("Broker %d is no longer registered.\n", req.broker_id);
+	printf("Broker %d is no longer registered.\n", id);
 	return 0;
 }
 
@@ -195,7 +206,7 @@ endpoints(const struct cmd_args *a, struct cmd_client *c)
 	return 0;
 }
 
-/* The broker that drain and can-stop speak of. */
+/* The actions that take a node's ID. */
 static int
 about_one(const struct cmd_args *a)
 {
@@ -206,7 +217,8 @@ about_one(const struct cmd_args *a)
 	if (!rk_str_int(rk_str_of(a->rest[0]), &id) || id < 0 || id != (int32_t)id)
 		return cmd_usage(a, "argument ID: must be a broker ID");
 	return a->act == ACT_DRAIN ? cmd_cluster_drain(a, (int32_t)id)
-				   : cmd_cluster_can_stop(a, (int32_t)id);
+	    : a->act == ACT_REPLACE ? cmd_cluster_replace(a, (int32_t)id)
+	    : a->act == ACT_RETIRE ? cmd_cluster_retire(a, (int32_t)id) : cmd_cluster_can_stop(a, (int32_t)id);
 }
 
 static int
@@ -231,6 +243,10 @@ day_two(const struct cmd_args *a)
 		return cmd_usage(a, "argument --sample: must be from 0 to 3600");
 	if (cmd_number(a, "tolerance", 1) < 1 || cmd_number(a, "tolerance", 1) > 100)
 		return cmd_usage(a, "argument --tolerance: must be from 1 to 100");
+	if (cmd_number(a, "timeout", 1) < 1)
+		return cmd_usage(a, "argument --timeout: must be at least 1");
+	if (a->act == ACT_RESTART)
+		return cmd_cluster_restart(a);
 	return a->act == ACT_BALANCE ? cmd_cluster_balance(a) : a->act == ACT_DOCTOR ? doctor(a) : about_one(a);
 }
 
@@ -239,7 +255,7 @@ run(struct cmd_args *a)
 {
 	struct cmd_client c;
 	char line[200];
-	bool one = a->act == ACT_DRAIN || a->act == ACT_CAN_STOP;
+	bool one = a->act >= ACT_DRAIN && a->act <= ACT_RETIRE;
 	bool brokers = cmd_given(a, "bootstrap-server"),
 	     controllers = cmd_given(a, "bootstrap-controller");
 	int rc;
@@ -286,14 +302,15 @@ const struct cmd_spec cmd_cluster_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows the cluster ID and endpoints, diagnoses problems, and balances, drains and unregisters brokers.",
+    .summary = "Shows the cluster ID and endpoints, diagnoses problems, balances brokers, and restarts, replaces and "
+        "retires nodes.",
     .about = "Connects to brokers (--bootstrap-server) or controllers (--bootstrap-controller).\n.PP\n"
-        "drain, can-stop, balance and doctor are additions to Kafka's command. They also work with Apache Kafka "
-        "brokers.\n.PP\n"
-        "To decommission broker 3, run drain 3 --wait and can-stop 3, stop the broker, and run unregister --id 3. For "
-        "a rolling restart, run can-stop before you stop each broker, and wait until it exits with 0. The log "
-        "directories of a drained broker are cordoned, so that no new partitions are placed on it. drain 3 --undo "
-        "--wait reverses the drain.\n.PP\n"
+        "drain, can-stop, replace, retire, restart, balance and doctor are additions to Kafka's command. They also "
+        "work with Apache Kafka brokers.\n.PP\n"
+        "replace, retire and restart print their plan first, and refuse it if it would lose records or the quorum. "
+        "After an interruption, run the same command again to continue.\n.PP\n"
+        "The log directories of a drained broker are cordoned, so that no new partitions are placed on it. drain 3 "
+        "--undo --wait reverses the drain.\n.PP\n"
         "balance moves a few partitions at a time. If a signal interrupts it, it cancels the reassignments in progress "
         "and removes the throttle. Run the same command again to continue.\n.PP\n"
         "support-bundle also works during an outage, and lists what it could not collect. It accepts both bootstrap "

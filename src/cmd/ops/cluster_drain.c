@@ -3,6 +3,8 @@
  *
  * Each replica on the broker goes where it weighs least by bytes, rate and number, racks apart (even.h).
  * Where no other broker is left to hold it, it stays, but another replica is put first and leads.
+ * The controller rejects every assignment that names an unregistered or cordoned broker, even one that has the
+ * replica already. So the replicas of such brokers leave too, from the partitions that the drain changes.
  * What was before is kept in a file in Kafka's own form: the way back, for --undo or for
  * reassign-partitions. */
 #include <unistd.h>
@@ -16,7 +18,7 @@ enum { HEARD_MS = 15000, SAMPLE_S = 2, PAGE = 2000 };
 struct drain {
 	struct cmd_reassign r;
 	int32_t id;
-	const char *path;    /* the way back */
+	const char *path;    /* the way back; NULL: the broker leaves for good */
 	const char *options; /* of suggested commands */
 	const char *again;   /* of suggested drain commands: the same with --save */
 	struct cmd_survey two[2], *s;
@@ -27,6 +29,8 @@ struct drain {
 	struct cmd_move *before; /* what r.move changes, as it was */
 	uint32_t leads, replicas, leaving, stays, full, stuck;
 	uint32_t sole; /* partitions that keep their only replica on the broker, and so their leader too */
+	uint32_t blocked; /* partitions that cannot change, because they would keep a broker that the controller rejects */
+	uint32_t along;   /* replicas that leave other such brokers */
 	int64_t bytes;
 };
 
@@ -63,7 +67,7 @@ gather(struct drain *d, int64_t seconds)
 static bool
 is_stuck(const struct drain *d, const struct cmd_part *p)
 {
-	return d->fenced && p->leader < 0;
+	return (d->fenced || d->path == NULL) && p->leader < 0;
 }
 
 /* Whether a broker could have had a replica of it, but for its disk. */
@@ -76,6 +80,37 @@ lacks_room(const struct meta_even *e, const struct meta_even_part *p)
 	return false;
 }
 
+/* A broker that is down cannot tell of its cordon, but the active controller can. */
+static void
+find_silent_cordons(struct cmd_survey *s)
+{
+	struct kp_describe_quorum_res res;
+	bool any = false;
+
+	for (uint32_t i = 0; i < s->sites; i++)
+		any = any || s->site[i].fenced;
+	if (!any || !cmd_view_registrations(&s->c, &res))
+		return;
+	for (int32_t i = 0; i < res.registrations.len; i++) {
+		struct cmd_site *b = cmd_survey_site(s, res.registrations.at[i].node_id);
+		if (b != NULL && b->fenced && res.registrations.at[i].has_cordon)
+			b->cordoned = true;
+	}
+}
+
+/* How many of these brokers the controller rejects. The drained one can be uncordoned while it runs. */
+static uint32_t
+count_rejected(const struct drain *d, struct cmd_ids ids)
+{
+	uint32_t n = 0;
+
+	for (int32_t i = 0; i < ids.len; i++) {
+		const struct cmd_site *b = cmd_survey_site(d->s, ids.at[i]);
+		n += b->unregistered || (b->cordoned && (b->id != d->id || b->fenced));
+	}
+	return n;
+}
+
 /* Partition i has a replica on the broker. */
 static void
 plan_one(struct drain *d, uint32_t i)
@@ -86,6 +121,11 @@ plan_one(struct drain *d, uint32_t i)
 	struct cmd_ids to = cmd_layout_ids(&d->e, d->s, i);
 	bool stays = cmd_ids_has(to, d->id);
 
+	if (count_rejected(d, to) > 0) {
+		d->blocked++;
+		return;
+	}
+	d->along += count_rejected(d, cmd_ids_without(&r->c.arena, l->part->replicas, (struct cmd_ids){&d->id, 1}));
 	d->leaving += !stays; /* some are on their way already, from an earlier drain */
 	d->bytes += stays ? 0 : p->bytes;
 	*(lacks_room(&d->e, p) ? &d->full : to.len == 1 ? &d->sole : &d->stays) += stays;
@@ -105,7 +145,10 @@ plan(struct drain *d)
 	struct cmd_reassign *r = &d->r;
 	struct cmd_survey *s = d->s;
 
+	find_silent_cordons(s);
 	cmd_layout_of(&d->e, s, CMD_BALANCE_PERCENT);
+	for (uint32_t i = 0; i < s->sites; i++)
+		d->e.broker[i].leaving = s->site[i].unregistered || s->site[i].cordoned;
 	struct meta_even_broker *self = &d->e.broker[cmd_survey_site(s, d->id) - s->site];
 	self->usable = false;
 	self->leaving = d->e.only_leaving = true;
@@ -151,8 +194,12 @@ tell(struct drain *d)
 	}
 	if (d->leaving > 0)
 		puts(".");
+	if (d->along > 0)
+		printf("%u replicas of the same partitions leave other brokers, which are unregistered or cordoned.\n", d->along);
 	if (d->leaving > 0)
 		cmd_layout_print(&d->e, d->s);
+	if (d->path == NULL) /* it refuses to leave any */
+		return;
 	if (d->full > 0)
 		printf("%u replicas stay because no other broker has enough disk space: add a disk or a broker.\n",
 		    d->full);
@@ -290,6 +337,8 @@ start(struct drain *d)
 		    r->move[i].partition, r->move[i].says);
 		bad++;
 	}
+	if (bad > 0 && d->path == NULL)
+		return cmd_fail(r->a, "%u of %u reassignments were rejected", bad, r->moves);
 	if (bad > 0)
 		return cmd_fail(r->a, "%u of %u reassignments were rejected; the others have started. To revert: "
 		    "rookery cluster drain %d --undo %s",
@@ -358,6 +407,10 @@ explain_cordon(const struct drain *d)
 static int
 conclude(const struct drain *d, bool done)
 {
+	if (d->blocked > 0)
+		return cmd_fail(d->r.a, "broker %d cannot be drained: %u of its partitions have replicas on unregistered or "
+		    "cordoned brokers, and too few other brokers can take them. Add or uncordon a broker, then run this command "
+		    "again", d->id, d->blocked);
 	if (d->sole > 0)
 		return cmd_fail(d->r.a, "broker %d cannot be drained: it holds and leads %u partitions that no other broker "
 		    "can take. Add or uncordon a broker, then run this command again", d->id, d->sole);
@@ -452,8 +505,62 @@ undo(struct drain *d)
 	return 0;
 }
 
-int
-cmd_cluster_drain(const struct cmd_args *a, int32_t id)
+static bool
+refuses_to_leave(const struct drain *d)
+{
+	if (d->stuck > 0)
+		cmd_fail(d->r.a, "%u partitions of broker %d have no leader, so they cannot be copied, and it may have their only "
+		    "records. Start the brokers that the doctor names. If those are lost, force an election or delete the "
+		    "topics: rookery cluster doctor %s", d->stuck, d->id, d->options);
+	else if (d->full > 0)
+		cmd_fail(d->r.a, "no other broker has enough disk space for %u replicas of broker %d. First add a disk or a broker",
+		    d->full, d->id);
+	else if (d->stays + d->sole + d->blocked > 0)
+		cmd_fail(d->r.a, "too few brokers would remain for the replication factor of %u partitions of broker %d. First "
+		    "add, start or uncordon a broker", d->stays + d->sole + d->blocked, d->id);
+	else
+		return false;
+	return true;
+}
+
+static int
+drain_for_good(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	int64_t rate = cmd_number(r->a, "throttle", -1);
+
+	if (gather(d, SAMPLE_S) != 0)
+		return CMD_DRAIN_FAILED;
+	plan(d);
+	if (refuses_to_leave(d) || (rate >= 0 && !cmd_layout_passes(&d->e, d->s, r->a, rate)))
+		return CMD_DRAIN_REFUSED;
+	if (d->replicas > 0)
+		tell(d);
+	fflush(stdout);
+	if (cmd_given(r->a, "dry-run"))
+		return CMD_DRAINED;
+	cordon(d, true);
+	if (r->moves > 0 && ((rate >= 0 && !cmd_reassign_throttle(r, rate, true) && no(d)) || start(d) != 0)) {
+		(void)cmd_moves_unthrottle(r->a, r->topic, rate >= 0 ? r->topics : 0, false);
+		return CMD_DRAIN_FAILED;
+	}
+	/* Without moves, an interrupted run may still have left its throttle. */
+	return (r->moves > 0 || rate >= 0) && watch(r, d->id) != 0 ? CMD_DRAIN_FAILED : CMD_DRAINED;
+}
+
+static int
+with_way_back(struct drain *d)
+{
+	d->path = cmd_text(d->r.a, "save");
+	d->again = d->path == NULL ? d->options : rk_arena_print(&d->r.c.arena, "--save=%s %s",
+	    rk_shell_word(&d->r.c.arena, rk_str_of(d->path)), d->options).at;
+	if (d->path == NULL)
+		d->path = rk_arena_print(&d->r.c.arena, "drain-%d.json", d->id).at;
+	return cmd_given(d->r.a, "undo") ? undo(d) : drain(d);
+}
+
+static int
+run(const struct cmd_args *a, int32_t id, int (*action)(struct drain *))
 {
 	struct drain *d = rk_new(struct drain);
 	int rc = 1;
@@ -463,12 +570,7 @@ cmd_cluster_drain(const struct cmd_args *a, int32_t id)
 	d->options = cmd_bootstrap_options(a);
 	d->s = &d->two[1];
 	if (cmd_client_start(&d->r.c, a)) {
-		d->path = cmd_text(a, "save");
-		d->again = d->path == NULL ? d->options : rk_arena_print(&d->r.c.arena, "--save=%s %s",
-		    rk_shell_word(&d->r.c.arena, rk_str_of(d->path)), d->options).at;
-		if (d->path == NULL)
-			d->path = rk_arena_print(&d->r.c.arena, "drain-%d.json", id).at;
-		rc = cmd_given(a, "undo") ? undo(d) : drain(d);
+		rc = action(d);
 		cmd_client_close(&d->r.c);
 	}
 	cmd_survey_free(&d->two[0]);
@@ -476,4 +578,16 @@ cmd_cluster_drain(const struct cmd_args *a, int32_t id)
 	cmd_read_free(&d->r.json);
 	rk_mem_put(d);
 	return rc;
+}
+
+int
+cmd_cluster_drain(const struct cmd_args *a, int32_t id)
+{
+	return run(a, id, with_way_back);
+}
+
+enum cmd_drained
+cmd_drain_for_good(const struct cmd_args *a, int32_t id)
+{
+	return (enum cmd_drained)run(a, id, drain_for_good);
 }

@@ -59,6 +59,17 @@ cmd_doctor_may_place(struct cmd_doctor *d, enum cmd_placing kind)
 	return true;
 }
 
+void
+cmd_doctor_or_replace(struct cmd_doctor *d, int32_t id)
+{
+	static const char price[] = "if the node is permanently lost, and a new one takes its ID";
+
+	if (cmd_given(d->a, "bootstrap-controller"))
+		cmd_doctor_on(d, rk_lit("any host"), "rookery cluster replace %d --bootstrap-server BROKER  # %s", id, price);
+	else
+		cmd_doctor_or(d, price, "cluster replace %d", id);
+}
+
 /* --- the command */
 
 /* The checks that an option names, a bit each. False: said. */
@@ -109,6 +120,8 @@ print_cause(const struct cmd_cause *c, void *arg)
 		cmd_doctor_found(d, "%s", c->text);
 		for (uint32_t k = 0; k < c->steps; k++)
 			cmd_doctor_on(d, rk_str_of(c->step[k].host), "%s", c->step[k].text);
+		if (c->may_be_lost >= 0)
+			cmd_doctor_or_replace(d, c->may_be_lost);
 		cmd_doctor_end_check(d);
 	}
 }

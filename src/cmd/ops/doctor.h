@@ -65,6 +65,8 @@ void cmd_doctor_mend(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
 void cmd_doctor_on(struct cmd_doctor *, struct rk_str host, const char *fmt, ...) rk_format(3, 4);
 /* "or: rookery ...  # price": a command that gives something up. */
 void cmd_doctor_or(struct cmd_doctor *, const char *price, const char *fmt, ...) rk_format(3, 4);
+/* The alternative to starting a node that is down. */
+void cmd_doctor_or_replace(struct cmd_doctor *, int32_t id);
 /* Call this before suggesting a command that moves leaders or replicas. False: the command could move them to a broker
  * that is unreachable or does not respond, and a step that says so has been printed in its place. */
 enum cmd_placing { CMD_REASSIGNS, CMD_ELECTS_PREFERRED, CMD_ELECTS_UNCLEAN };

@@ -240,13 +240,12 @@ cmd_doctor_cordoned(struct cmd_doctor *d)
 	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
 		if (!b->cordoned)
 			continue;
-		if (open >= need) {
-			cmd_doctor_note(d, "broker %d is cordoned (cordoned.log.dirs), so it gets no new partitions", b->id);
-			continue;
-		}
-		cmd_doctor_found(d, "broker %d is cordoned (cordoned.log.dirs), which leaves %" PRId64 " broker%s for new "
-		    "partitions: creating a topic with replication factor %" PRId64 " fails", b->id, open,
-		    open == 1 ? "" : "s", need);
+		if (open >= need)
+			cmd_doctor_note_with_steps(d, "broker %d is cordoned (cordoned.log.dirs), so it gets no new partitions", b->id);
+		else
+			cmd_doctor_found(d, "broker %d is cordoned (cordoned.log.dirs), which leaves %" PRId64 " broker%s for new "
+			    "partitions: creating a topic with replication factor %" PRId64 " fails", b->id, open,
+			    open == 1 ? "" : "s", need);
 		if (cmd_site_config(b, "cordoned.log.dirs").origin == CMD_OF_FILE)
 			cmd_doctor_on(d, b->host, "remove cordoned.log.dirs from " CMD_PROPERTIES "; " CMD_RESTART);
 		else

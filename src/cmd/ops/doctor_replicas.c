@@ -55,7 +55,7 @@ static void
 report_down(struct cmd_doctor *d, const struct cmd_site *b)
 {
 	const struct cmd_survey *s = d->now;
-	uint32_t holds = 0, with_leader = 0;
+	uint32_t holds = 0;
 	bool movable = false;
 
 	for (uint32_t i = 0; i < s->logs; i++) {
@@ -63,20 +63,15 @@ report_down(struct cmd_doctor *d, const struct cmd_site *b)
 		if (!cmd_ids_has(p->replicas, b->id))
 			continue;
 		holds++;
-		with_leader += p->leader >= 0; /* a new replica is copied from the leader */
-		movable = movable || (p->leader >= 0 && has_target(s, p));
+		movable = movable || (p->leader >= 0 && has_target(s, p)); /* a new replica is copied from the leader */
 	}
 	cmd_doctor_found(d, "broker %d is down; replicas on it: %u", b->id, holds);
 	advise_recovery(d, b);
+	cmd_doctor_or_replace(d, b->id);
 	if (holds == 0)
-		cmd_doctor_or(d, "if the broker is permanently lost", "cluster unregister --id %d", b->id);
-	else if (with_leader == 0 || !cmd_doctor_may_place(d, CMD_REASSIGNS))
-		return;
-	else if (movable)
-		cmd_doctor_or(d, "if the broker is permanently lost", "cluster drain %d --wait", b->id);
-	else
-		cmd_doctor_on(d, rk_lit("a new host"), "add a broker to replace broker %d, if that one is "
-		    "permanently lost. No existing broker can take its replicas", b->id);
+		cmd_doctor_or(d, "if the broker is permanently lost, and is not replaced", "cluster unregister --id %d", b->id);
+	else if (movable && cmd_doctor_may_place(d, CMD_REASSIGNS))
+		cmd_doctor_or(d, "if the broker is permanently lost, and is not replaced", "cluster drain %d --wait", b->id);
 }
 
 /* For a broker that is not fenced and did not respond. */
@@ -147,7 +142,6 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 {
 	struct cmd_client *c = &d->now->c;
 	struct kp_describe_quorum_res res;
-	int64_t now = 0;
 
 	if (!cmd_survey_quorum(d->now, &res)) {
 		if (!rk_err_retriable(c->err)) {
@@ -166,8 +160,7 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 		return;
 	}
 	const struct kp_describe_quorum_res_topics_partitions *q = &res.topics.at[0].partitions.at[0];
-	for (int32_t i = 0; i < q->current_voters.len; i++)
-		now = rk_max(now, q->current_voters.at[i].last_caught_up_timestamp);
+	int64_t now = cmd_quorum_clock(q);
 	for (int32_t i = 0; i < q->current_voters.len; i++) {
 		int32_t id = q->current_voters.at[i].replica_id;
 		int64_t last = q->current_voters.at[i].last_caught_up_timestamp;
@@ -181,13 +174,15 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 			cmd_doctor_found(d, "voter %d, one of %d, is %" PRId64 " s behind", id, q->current_voters.len,
 			    (now - last) / 1000);
 		const struct cmd_site *b = cmd_survey_site(d->now, id);
+		if (fetches_as_observer(q, i, now)) { /* a restart would not change that */
+			cmd_doctor_mend(d, "cluster replace %d", id);
+			continue;
+		}
 		if (b != NULL && b->diagnosis != NULL)
 			advise_recovery(d, b);
-		else if (fetches_as_observer(q, i, now))
-			cmd_doctor_on(d, voter_host(d->now, &res, id), "it runs as an observer; if it was formatted again, use "
-			    "remove-controller and add-controller as in \"Lost node\" in doc/recovery.md");
 		else
 			cmd_doctor_on(d, voter_host(d->now, &res, id), CMD_RESTART);
+		cmd_doctor_or_replace(d, id);
 	}
 }
 

@@ -54,7 +54,8 @@ find_sites(struct cmd_survey *s)
 		for (int32_t k = 0; k < s->log[i].part->replicas.len; k++)
 			if (cmd_survey_site(s, s->log[i].part->replicas.at[k]) == NULL)
 				add_site(s, &cap, (struct cmd_site){.id = s->log[i].part->replicas.at[k],
-						      .host = RK_STR_NULL, .rack = RK_STR_NULL, .fenced = true});
+						      .host = RK_STR_NULL, .rack = RK_STR_NULL, .fenced = true,
+						      .unregistered = s->c.version >= 2});
 	return true;
 }
 
@@ -209,7 +210,7 @@ apply_triage(struct cmd_survey *s, const struct cmd_triage *t)
 
 /* Fills a survey whose client is connected. The triage may be NULL. */
 static bool
-take(struct cmd_survey *s, const struct cmd_triage *t)
+take(struct cmd_survey *s, const struct cmd_triage *t, bool offsets)
 {
 	/* Who looks for what is broken does not try for a minute where something is. */
 	if (cmd_props_get(&s->c.props, "default.api.timeout.ms") == NULL)
@@ -219,7 +220,8 @@ take(struct cmd_survey *s, const struct cmd_triage *t)
 	if (t != NULL)
 		apply_triage(s, t);
 	find_sizes(s);
-	find_offsets(s);
+	if (offsets)
+		find_offsets(s);
 	cmd_survey_recover(s);
 	if (!ask_controller(s, NULL))
 		s->no_moves = why(s);
@@ -232,7 +234,14 @@ bool
 cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
 {
 	*s = (struct cmd_survey){.a = a, .addresses = cmd_text(a, "bootstrap-server")};
-	return cmd_client_from(&s->c, a) && take(s, NULL);
+	return cmd_client_from(&s->c, a) && take(s, NULL, true);
+}
+
+bool
+cmd_survey_take_without_offsets(struct cmd_survey *s, const struct cmd_args *a)
+{
+	*s = (struct cmd_survey){.a = a, .addresses = cmd_text(a, "bootstrap-server")};
+	return cmd_client_from(&s->c, a) && take(s, NULL, false);
 }
 
 bool
@@ -244,7 +253,7 @@ cmd_survey_take_after(struct cmd_survey *s, const struct cmd_args *a, const stru
 		return false;
 	s->addresses = rk_arena_print(&s->c.arena, "%s", s->addresses).at;
 	s->c.controllers = false; /* a controller request goes to the first address, which is the leader if there is one */
-	return t->controllers || take(s, t);
+	return t->controllers || take(s, t, true);
 }
 
 void

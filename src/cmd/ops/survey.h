@@ -24,6 +24,7 @@ struct cmd_site {
 	int32_t id, port;
 	struct rk_str host, rack;
 	bool fenced, cordoned;
+	bool unregistered;     /* only partitions name it; it counts as fenced */
 	bool unreachable;      /* with why: no connection could be made to its advertised address */
 	const char *why;       /* it is not fenced, and did not answer; else NULL */
 	const char *cause;     /* with why: the same without advice, such as "connection refused" */
@@ -81,6 +82,7 @@ struct cmd_survey {
 /* Brokers, topics, moves, sizes and offsets. False: nobody answered, or not that; the client's why tells. Freeing is
  * needed either way. */
 rk_must_use bool cmd_survey_take(struct cmd_survey *, const struct cmd_args *);
+rk_must_use bool cmd_survey_take_without_offsets(struct cmd_survey *, const struct cmd_args *);
 /* The same after a successful triage, with its properties. The survey skips the brokers that the triage found unusable,
  * and it is impatient: a controller request waits 10 s unless request.timeout.ms is set, and a slow one is announced on
  * standard error. None is sent without a quorum leader, or after one has timed out. After a triage of controllers, the

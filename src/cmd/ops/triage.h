@@ -66,6 +66,7 @@ struct cmd_cause {
 	} step[CMD_STEPS_MAX];
 	uint32_t steps;
 	int32_t broker; /* the node at fault, or -1 */
+	int32_t may_be_lost; /* a voter that could be replaced, or -1 */
 	/* As in struct cmd_site. With why, the broker must not be queried any further. */
 	const char *why, *cause;
 	bool unreachable;

@@ -46,7 +46,7 @@ add_cause(struct judge *j, const char *check, const char *key, const char *text)
 		if (strcmp(t->cause[i].key, key) == 0)
 			return NULL;
 	struct cmd_cause *c = rk_mem_room((void **)&t->cause, t->causes++, &t->cause_cap, sizeof *c);
-	*c = (struct cmd_cause){.check = check, .key = key, .text = text, .broker = -1};
+	*c = (struct cmd_cause){.check = check, .key = key, .text = text, .broker = -1, .may_be_lost = -1};
 	return c;
 }
 
@@ -378,6 +378,8 @@ judge_voter(struct judge *j, const struct cmd_voter *v)
 	    down ? TEXT(j, "is unreachable at %s (%s)", p->address, silence(j, p))
 	    : "has stopped fetching from the active controller"));
 	add_step(c, v->host, shows_life(p) ? "check the network between this node and the other controllers" : CMD_RESTART);
+	if (c != NULL)
+		c->may_be_lost = v->id;
 }
 
 /* --- separate clusters */

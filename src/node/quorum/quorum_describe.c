@@ -75,6 +75,46 @@ nodes(struct node *n, struct kp_describe_quorum_res *res, struct rk_arena *a)
 	}
 }
 
+static void
+add_controller(struct kp_describe_quorum_res_registrations *to, const struct kp_register_controller_record *r,
+    struct rk_arena *a)
+{
+	*to = (struct kp_describe_quorum_res_registrations){ .node_id = r->controller_id, .is_controller = true,
+		.incarnation_id = r->incarnation_id };
+	to->listeners.at = rk_arena_get(a, (size_t)rk_max(r->end_points.len, 0), sizeof *to->listeners.at);
+	for (int32_t i = 0; to->listeners.at != NULL && i < r->end_points.len; i++)
+		to->listeners.at[to->listeners.len++] = (struct kp_describe_quorum_res_registrations_listeners){
+			rk_arena_str(a, r->end_points.at[i].name), rk_arena_str(a, r->end_points.at[i].host),
+			r->end_points.at[i].port };
+}
+
+/* The first pass counts them. */
+static void
+registrations(struct node *n, struct kp_describe_quorum_res *res, struct rk_arena *a)
+{
+	struct kp_describe_quorum_res_registrations *all = NULL;
+	struct kp_register_controller_record c;
+	struct kp_register_broker_record b;
+	struct meta_view v;
+
+	meta_view_begin(n->image, &v);
+	for (int pass = 0; pass < 2 && !a->over; pass++) {
+		int32_t count = 0;
+		for (int64_t id = 0; meta_broker_next(&v, id, a, &b); id = (int64_t)b.broker_id + 1, count++)
+			if (all != NULL)
+				all[count] = (struct kp_describe_quorum_res_registrations){ .node_id = b.broker_id,
+					.incarnation_id = b.incarnation_id, .has_cordon = b.cordoned_log_dirs.len > 0 };
+		for (int64_t id = 0; meta_controller_next(&v, id, a, &c); id = (int64_t)c.controller_id + 1, count++)
+			if (all != NULL)
+				add_controller(&all[count], &c, a);
+		if (all == NULL)
+			all = res->registrations.at = rk_arena_get(a, (size_t)count + 1, sizeof *all);
+		else
+			res->registrations.len = count;
+	}
+	meta_view_end(&v);
+}
+
 enum api_fate
 node_quorum_describe(struct node *n, struct api_call *c, const void *req, void *answer)
 {
@@ -105,5 +145,7 @@ node_quorum_describe(struct node *n, struct api_call *c, const void *req, void *
 	}
 	if (err == RK_OK)
 		nodes(n, res, &c->arena);
-	return API_NOW;
+	if (err == RK_OK && q->include_registrations)
+		registrations(n, res, &c->arena);
+	return c->arena.over ? API_CLOSE : API_NOW;
 }

@@ -646,13 +646,11 @@ def test_only_replica(start_cluster, check):
     c = start_cluster(prepare=with_http, dynamic=True, flat=True)
     assert c.create("lone", assigned=[[1]]) == 0 and c.create("orders") == 0 and c.in_sync(["orders"]) and c.in_sync(["lone"], 1)
     operator = operator_of(check, c[1])
-    loop = re.search("^until rookery .*", Path(ROOT, "doc/upgrade.md").read_text(), re.M)[0]
-    loop = loop.replace("node$N", c[1].addr).replace("$N", "1")
 
     def can_stop(*words):
         return run("cluster", "can-stop", 1, *words, *operator.connect)
     check("can-stop says that waiting does not help", until(lambda: (got := can_stop()).returncode == 1 and "Waiting does not help" in got.stdout))
-    operator.shell(loop)
+    check("--accept-downtime ends the wait", can_stop("--wait", "--accept-downtime").returncode == 0)
     check.equal("the metric counts the partition", operator.metric("rookery_unreplicated_partitions"), 1)
     steps = operator.finds("replication factor 1.*: lone")
     c[3].term()
