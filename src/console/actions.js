@@ -1,11 +1,10 @@
-// actions.js - the actions on topics: create, configure, delete, and produce a message.
+// actions.js - the actions on topics: create, add partitions, delete, and produce a message.
 import * as ask from './ask.js';
+import { configsField, configsOf, configureTopic } from './configure.js';
 import { actionButton, check, field, input, openDialog, pairs, select, textarea } from './dialog.js';
 import { address, count, h } from './show.js';
 
-const TIMEOUT_MS = 5000, SET = 0, DELETE = 1, TOPIC_SOURCE = 1;
-
-const configsOf = text => pairs(text, 'config').map(([name, value]) => ({ name, value: value.trim() }));
+const TIMEOUT_MS = 5000;
 
 // The controller confirms a change before the brokers have heard of it.
 async function untilVisible(name) {
@@ -18,7 +17,7 @@ const createTopic = () => openDialog({
 	fields: [field('Name', input('topic', { required: '', maxlength: 249 })),
 		h('div.row', field('Partitions', input('partitions', { type: 'number', min: 1, max: 2 ** 31 - 1, placeholder: 'Default' })),
 			field('Replication factor', input('replicas', { type: 'number', min: 1, max: 2 ** 15 - 1, placeholder: 'Default' }))),
-		field('Configs', textarea('configs', 3, { placeholder: 'retention.ms=86400000' }), 'One name=value on each line.')],
+		configsField('Configs', 3, '')],
 	async submit({ topic: name, partitions, replicas, configs }) {
 		const got = await ask.act('CreateTopics', undefined, { timeout_ms: TIMEOUT_MS,
 			topics: [{ name, num_partitions: Number(partitions) || -1, replication_factor: Number(replicas) || -1, configs: configsOf(configs) }] });
@@ -28,32 +27,18 @@ const createTopic = () => openDialog({
 	},
 });
 
-// Only the lines that the user changed are sent, so a concurrent change to another config is kept.
-async function configureTopic({ name }) {
-	let own, refusal;
-	try {
-		own = (await ask.configs(ask.TOPIC, name)).filter(k => k.config_source === TOPIC_SOURCE && !/[\r\n]/.test(k.value));
-	} catch (error) {
-		refusal = error.message;
-	}
-	const before = new Map(own?.map(k => [k.name, (k.value ?? '').trim()]));
-	openDialog({
-		title: ['Configure ', h('bdi', name)], verb: 'Save',
-		fields: [refusal && h('p.trouble', refusal),
-			field('Configs of this topic', textarea('configs', 8, { placeholder: 'retention.ms=86400000' }, [...before].map(k => k.join('=') + '\n').join('')),
-				'One name=value on each line. Remove a line to return to the default.')],
-		async submit(values) {
-			const after = configsOf(values.configs);
-			const configs = [...after.filter(k => before.get(k.name) !== k.value).map(k => ({ ...k, config_operation: SET })),
-				...[...before.keys()].filter(key => !after.some(k => k.name === key)).map(key => ({ name: key, value: null, config_operation: DELETE }))];
-			if (configs.length === 0)
-				return;
-			const got = await ask.act('IncrementalAlterConfigs', undefined, { resources: [{ resource_type: ask.TOPIC, resource_name: name, configs }] });
-			await check(got.responses[0], 'AlterConfigs on the topic');
-			location.assign(address({ view: 'topic', name, tab: 'configs' }));
-		},
-	});
-}
+// The request has the new total, so it adds nothing if it arrives twice.
+const addPartitions = ({ name, parts }) => openDialog({
+	title: ['Add partitions to ', h('bdi', name)], verb: 'Add partitions',
+	fields: [field('New number of partitions', input('partitions', { type: 'number', required: '', min: parts.length + 1, max: 2 ** 31 - 1 }),
+		`The topic has ${count(parts.length)} now.`),
+	h('p', 'Partitions cannot be removed again. Most keys will map to another partition, so consumers may get a key\'s new messages before its old ones.')],
+	async submit({ partitions }) {
+		const got = await ask.act('CreatePartitions', undefined,
+			{ topics: [{ name, count: Number(partitions), assignments: null }], timeout_ms: TIMEOUT_MS });
+		await check(got.results[0], 'Alter on the topic');
+	},
+});
 
 const deleteTopic = ({ name, id, parts }) => openDialog({
 	title: ['Delete ', h('bdi', name)], verb: 'Delete the topic', danger: true,
@@ -106,12 +91,14 @@ const produceMessage = ({ name, parts }) => openDialog({
 		const part = choosePartition((await ask.topic(name)).parts, values.partition, key);
 		const got = await ask.act('Produce', part.leader, { topic: name, partition: part.index, key, headers, value: values.tombstone ? null : values.value });
 		const { base_offset: from } = await check(got.responses[0].partition_responses[0], 'Write on the topic');
-		return h('p.done', `Produced to partition ${part.index} at offset ${from}. `,
-			h('a', { href: address({ view: 'topic', name, tab: 'messages', partition: part.index, from }) }, 'Show the message'));
+		return { shown: h('p.done', `Produced to partition ${part.index} at offset ${from}. `,
+			h('a', { href: address({ view: 'topic', name, tab: 'messages', partition: part.index, from }) }, 'Show the message'), h('br'),
+			h('button', { id: 'repeat', type: 'button', onclick: e => e.target.form.requestSubmit() }, 'Produce it again')) };
 	},
 });
 
 export const topicsActions = () => h('div.actions', actionButton('create', 'Create topic', createTopic, 'primary'));
 
 export const topicActions = t => h('div.actions', !t.internal && actionButton('produce', 'Produce', () => produceMessage(t)),
-	actionButton('configure', 'Configure', () => configureTopic(t)), !t.internal && actionButton('delete', 'Delete', () => deleteTopic(t), 'bad'));
+	actionButton('configure', 'Configure', () => configureTopic(t)), !t.internal && actionButton('add-partitions', 'Add partitions', () => addPartitions(t)),
+	!t.internal && actionButton('delete', 'Delete', () => deleteTopic(t), 'bad'));

@@ -159,9 +159,12 @@ export const disks = async broker => (await good(await ask('DescribeLogDirs', br
 
 export async function configs(resource_type, resource_name, broker) {
 	const got = await ask('DescribeConfigs', broker,
-		{ resources: [{ resource_type, resource_name, configuration_keys: null }], include_documentation: true });
+		{ resources: [{ resource_type, resource_name, configuration_keys: null }], include_documentation: true, include_synonyms: true });
 	return (await good(got.results[0], 'these configs')).configs;
 }
+
+export const alterConfigs = async (resource_type, resource_name, configs, validate_only = false) => (await act('IncrementalAlterConfigs',
+	undefined, { resources: [{ resource_type, resource_name, configs }], validate_only })).responses[0];
 
 // --- topics
 
@@ -291,30 +294,42 @@ async function positions(broker, type, some) {
 			({ topic: t.name ?? t.topic_name, index: p.partition_index, offset: p.committed_offset ?? p.start_offset, lag: p.lag })));
 }
 
-// Copies of the groups, with members, offsets and lag.
+// Copies of the groups, with members, offsets and lag. As in `rookery consumer-groups --describe`, a group's partitions
+// are those that it has committed or been assigned.
 export async function lagging(all) {
 	const list = all.map(g => ({ ...g })), troubles = [], key = p => p.index + ' ' + p.topic;
 	await atBrokers(list.filter(g => g.type in KINDS), g => g.broker, 25, troubles, async (broker, some) => {
 		for (const [type, its] of grouped(some, g => g.type))
 			await Promise.all([members(broker, type, its), positions(broker, type, its)]);
 	});
-	const known = list.filter(g => g.parts), read = new Set(known.flatMap(g => g.parts.map(key)));
-	const names = [...new Set(known.flatMap(g => g.parts.map(p => p.topic)))];
-	const parts = (await topics(names)).flatMap(t => t.parts).filter(p => read.has(key(p)));
-	await offsets(parts, LATEST, 'end', troubles);
-	const ends = new Map(parts.map(p => [key(p), p.end]));
+	const known = list.filter(g => g.parts);
 	for (const g of known) {
 		const owners = grouped((g.members ?? []).flatMap(m => m.has.flatMap(t =>
 			t.partitions.map(index => ({ topic: t.topic_name, index, client: m.client_id })))), key);
-		for (const p of g.parts) {
-			p.end = ends.get(key(p));
+		const assigned = [...owners.values()].map(([{ topic, index }]) => ({ topic, index, offset: -1 }));
+		g.parts = [...new Map([...assigned, ...g.parts].map(p => [key(p), p])).values()];
+		for (const p of g.parts)
 			p.clients = owners.get(key(p))?.map(o => o.client) ?? [];
-			// A share group's lag is its broker's to tell: records behind its start may be done with.
-			p.lag = p.offset < 0 ? undefined : p.lag >= 0 ? p.lag : Math.max(p.end - p.offset, 0);
-		}
+	}
+	const used = known.flatMap(g => g.parts), read = new Set(used.map(key)), unread = new Set(used.filter(p => p.offset < 0).map(key));
+	const parts = (await topics([...new Set(used.map(p => p.topic))])).flatMap(t => t.parts).filter(p => read.has(key(p)));
+	await offsets(parts.filter(p => unread.has(key(p))), EARLIEST, 'start', troubles);
+	await offsets(parts, LATEST, 'end', troubles);
+	const logs = new Map(parts.map(p => [key(p), p]));
+	for (const p of used) {
+		p.end = logs.get(key(p))?.end;
+		p.unread = p.offset < 0 ? p.end - logs.get(key(p))?.start : 0;
+		// A share group's lag is its broker's to tell: records behind its start may be done with.
+		p.lag = p.offset < 0 ? undefined : p.lag >= 0 ? p.lag : Math.max(p.end - p.offset, 0);
+	}
+	for (const g of known) {
 		const begun = g.parts.filter(p => p.offset >= 0);
-		g.lag = begun.length > 0 ? sum(begun, p => p.lag) : undefined;
+		Object.assign(g, lagOf(g.parts));
 		g.pace = pace('group ' + g.name, begun.length > 0 ? sum(begun, p => p.offset) : undefined);
 	}
 	return { list, by: new Map(list.map(g => [g.name, g])), troubles };
 }
+
+// A partition without a committed offset has no lag, because only its consumer knows where it starts. unread counts the
+// messages of such partitions, so the true lag is from lag to lag + unread.
+export const lagOf = parts => parts.length === 0 ? {} : { lag: sum(parts, p => p.lag ?? 0), unread: sum(parts, p => p.unread) };

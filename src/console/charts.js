@@ -34,7 +34,7 @@ function runs(list) {
 function chart([id, title, list, format]) {
 	const lines = runs(list), top = Math.max(0, ...lines.flat().map(s => s.value));
 	const end = list.at(-1).at, start = Math.min(list[0].at, end - MIN_SPAN_MS);
-	const clock = ms => time(Math.round(Date.now() - performance.now() + ms)).slice(11, 19);
+	const clock = ms => time(Math.round(Date.now() - performance.now() + ms), text => text.slice(11, 19));
 	const x = s => ((s.at - start) / (end - start) * WIDTH).toFixed(1);
 	const points = run => run.map(s => `${x(s)},${(HEIGHT * (1 - s.value / (top || 1))).toFixed(1)}`).join(' ');
 	return h('section.chart', { id }, h('div.bar', h('h2', title), h('b', format(list.at(-1).value))),

@@ -33,37 +33,54 @@ export async function check(part, right, hints = {}) {
 	throw new Error(`${text.replace(/\.$/, '')} (${name}).`);
 }
 
-// Shows a form. submit gets its values and the form. It returns nothing to close the dialog, or elements to show in it.
-// changed is called with the form at first and after each edit.
+// Shows a form. changed is called with it at first and after each edit. submit gets its values, and returns one of:
+//
+//	nothing                    The dialog closes.
+//	{ shown }                  The action is done. The button is disabled until the next edit.
+//	{ shown, verb, confirm }   Nothing has changed yet. The button, now with that verb, calls confirm in place of submit.
+//
+// One gesture is one step: neither a double click nor a key that is held repeats an action or confirms it.
 export function openDialog({ title, verb, danger, fields, submit, changed }) {
-	const result = h('div.result', { role: 'status' }), button = h('button.primary' + (danger ? '.danger' : ''), { id: 'confirm' }, verb);
-	const inputs = h('fieldset', fields, result, h('div.buttons', h('button', { type: 'button', id: 'close', onclick: closeAll }, 'Close'), button));
+	const result = h('div.result', { role: 'status' }), button = h('button.primary', { id: 'confirm' });
+	const close = h('button', { type: 'button', id: 'close', onclick: closeAll }, 'Close');
+	const inputs = h('fieldset', fields, result, h('div.buttons', close, button));
+	let step = {};
+	const show = next => {
+		step = next;
+		result.replaceChildren(...step.shown ? [h('div', step.shown)] : []);
+		Object.assign(button, { textContent: step.verb ?? verb, disabled: false });
+		button.classList.toggle('danger', Boolean(danger || step.confirm));
+		changed?.(form);
+		button.disabled ||= Boolean(step.shown && !step.confirm && !step.failed);
+	};
 	const onsubmit = async e => {
 		e.preventDefault();
 		const values = Object.fromEntries(new FormData(form));
 		inputs.disabled = true; // no second submission, and no edit that the result would not reflect
 		result.replaceChildren(h('p.dim', 'Waiting for the broker…'));
-		try {
-			const shown = await submit(values, form);
-			if (shown)
-				result.replaceChildren(h('div', shown));
-			else
-				dialog.remove();
-		} catch (error) {
-			result.replaceChildren(h('p.trouble', { role: 'alert' }, error.message));
-		}
+		const next = await (step.confirm ?? submit)(values).catch(error => ({ failed: true, shown: h('p.trouble', { role: 'alert' }, error.message) }));
 		inputs.disabled = false;
+		if (next)
+			show(next);
+		else
+			dialog.remove();
+		if (next?.confirm)
+			close.focus();
+		button.scrollIntoView({ block: 'nearest' });
 		refresh();
 	};
-	const oninput = () => {
-		result.replaceChildren();
-		changed?.(form);
-	};
-	const form = h('form', { onsubmit, oninput, onchange: e => e.target.tagName === 'SELECT' && oninput() }, h('h2', title), inputs);
+	const form = h('form', { onsubmit, oninput: () => show({}), onchange: e => e.target.tagName === 'SELECT' && show({}) }, h('h2', title), inputs);
 	const dialog = h('dialog', { onclose: () => dialog.remove(), oncancel: () => !inputs.disabled }, form);
+	dialog.addEventListener('click', e => {
+		if (e.detail > 1 && e.target.closest('button, a')) {
+			e.preventDefault();
+			e.stopPropagation();
+		}
+	}, { capture: true });
+	dialog.addEventListener('keydown', e => e.repeat && e.key === 'Enter' && e.target.tagName !== 'TEXTAREA' && e.preventDefault());
 	closeAll();
 	document.body.append(dialog);
-	changed?.(form);
+	show({});
 	dialog.showModal();
 }
 

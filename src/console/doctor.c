@@ -6,7 +6,8 @@
 #include "src/console/inside.h"
 
 enum {
-	CACHE_MS = 30000, REFRESH_MS = 5000, /* the age at which a result is replaced: in any case, and on request */
+	CACHE_MS = 30000,       /* the age at which a result is replaced */
+	REFRESH_MS = 5000,      /* the least time between the starts of runs that are requested */
 	BACKGROUND_FACTOR = 10, /* a query that no user has asked for waits so many times as long as the last run took */
 	TIME_MAX_MS = 60000, MEMORY_MAX = 512 << 20, OUTPUT_MAX = 512 << 10,
 };
@@ -52,6 +53,7 @@ print_run(struct rk_json_writer *w, struct page_subprocess_state s)
 	rk_json_add_text(w, "state", s.ended ? "ended" : "running");
 	rk_json_add_base64(w, "stdout", s.out);
 	rk_json_add_base64(w, "stderr", s.err);
+	rk_json_add_int(w, "began_ago_ms", s.began_ago_ms);
 	if (s.ended)
 		rk_json_add_int(w, "age_ms", s.ended_ago_ms);
 	if (s.failure != NULL)
@@ -71,9 +73,10 @@ is_set(const struct rk_json *query, const char *name)
 static bool
 is_outdated(struct page_subprocess_state s, const struct rk_json *query)
 {
-	int64_t pause_ms = is_set(query, "background") ? BACKGROUND_FACTOR * s.took_ms : 0;
+	int64_t pause_ms = is_set(query, "background") ? BACKGROUND_FACTOR * (s.began_ago_ms - s.ended_ago_ms) : 0;
 
-	return s.ended_ago_ms >= (is_set(query, "refresh") ? REFRESH_MS : rk_max(pause_ms, CACHE_MS));
+	return s.ended
+	    && (is_set(query, "refresh") ? s.began_ago_ms >= REFRESH_MS : s.ended_ago_ms >= rk_max(pause_ms, CACHE_MS));
 }
 
 void

@@ -1,9 +1,13 @@
 // doctor.js - the Doctor view: the findings of `rookery cluster doctor`, which the node runs. No rule is in this file.
+//
+// A report is current only if its run began after the last change that status.js has seen. Any other is replaced at
+// once, and its advice is not shown.
 import * as ask from './ask.js';
 import { cache, failed, soon, view, want } from './frame.js';
 import { card, count, empty, h, table, tag } from './show.js';
+import { lastChange } from './status.js';
 
-const SHOWN = 200, SHOWN_FIRST = 3, POLL_MS = 500, IDLE_MS = 2500;
+const SHOWN = 200, SHOWN_FIRST = 3, POLL_MS = 500, IDLE_MS = 2500, SETTLING_MS = 60000;
 let refresh = false; // the user has asked for a new run, which has not started yet
 let timer;
 
@@ -19,9 +23,15 @@ function reportOf(run) {
 	const [findings, notes, skipped] = ['finding', 'note', 'not_checked'].map(type => lines.filter(x => x.type === type));
 	const error = run.failure ? `The doctor ${run.failure}. Run "rookery cluster doctor" in a shell instead.`
 		: run.exit_status > 1 ? 'The doctor could not examine the whole cluster.' : undefined;
-	return { findings, notes, skipped, error, details: error && textOf(run.stderr).trim().slice(-2000),
+	return { findings, notes, skipped, error, details: error && textOf(run.stderr).trim().slice(-2000), beganAt: performance.now() - run.began_ago_ms,
 		endedAt: run.state === 'ended' ? performance.now() - run.age_ms : undefined };
 }
+
+const isOutdated = report => report?.beganAt < Math.max(lastChange.at, lastChange.watchedSince);
+
+// A cluster takes a while to recover from a change, so the findings of that time are checked again at growing intervals.
+const isSettling = ({ beganAt, findings }) => findings.length > 0 && beganAt - lastChange.at < Math.min(performance.now() - beganAt, SETTLING_MS);
+const isDue = report => report !== undefined && (isOutdated(report) || isSettling(report));
 
 // Makes the cached state due, so that a run is followed to its end also when refreshing is paused.
 function poll(ms) {
@@ -32,19 +42,27 @@ function poll(ms) {
 // While the doctor runs, the last report stays, unless the new one begins with a different finding.
 async function load(before, background) {
 	try {
-		const asked = refresh, run = await ask.post('doctor', { refresh, background }), running = run.state !== 'ended';
+		const asked = refresh, run = await ask.post('doctor', { refresh: refresh || isDue(before?.newest), background }), running = run.state !== 'ended';
 		const fresh = run.state === 'queued' ? undefined : reportOf(run), last = before?.report, first = fresh?.findings[0];
-		const stays = running && last?.endedAt !== undefined && (!first || first.text === last.findings[0]?.text);
+		const stays = running && last?.endedAt !== undefined && (!first || (first.text === last.findings[0]?.text && !isOutdated(last)));
 		if (asked && run.state === 'running')
 			refresh = false;
-		if (running || refresh)
+		if (running || refresh || isOutdated(fresh))
 			poll(POLL_MS);
-		return { report: stays ? last : fresh, running, transactions: run.transactions };
+		return { report: stays ? last : fresh, newest: fresh ?? before?.newest, running, transactions: run.transactions };
 	} catch (error) {
 		if (error.status === 403)
 			return { denial: error.message };
 		throw error;
 	}
+}
+
+function theReport(background) {
+	const state = want('doctor', before => load(before, background), IDLE_MS) ?? {}, { report } = state;
+	if (isOutdated(report) && !state.running)
+		poll(POLL_MS);
+	return !isOutdated(report) ? state : { ...state, running: true, report: { ...report, outdated: true,
+		findings: report.findings.map(f => ({ ...f, steps: [] })) } };
 }
 
 function runAgain() {
@@ -59,13 +77,14 @@ const stepLine = ({ kind, host, text, price }) => h('div.step',
 const findingItem = f => h('li', h('div', tag(f.check, f.severity === 'critical' ? 'bad' : 'warn')),
 	h('div', h('b', f.text), f.steps?.map(stepLine)));
 
-function findingsCard({ findings = [], skipped = [], error, details, endedAt } = {}, busy) {
-	const ended = endedAt !== undefined;
+function findingsCard({ findings = [], skipped = [], error, details, endedAt, outdated } = {}, busy) {
+	const ended = endedAt !== undefined && !outdated;
 	const tools = [h('span.dim', { id: 'age' }, !ended ? 'Checking…'
 		: [`Checked ${count((performance.now() - endedAt) / 1000)} s ago`, busy && '; checking again…']),
 	h('button', { id: 'again', disabled: busy, onclick: runAgain }, 'Run again')];
 	return card('findings', 'Findings', tools,
-		findings.length > 0 ? h('ol', findings.slice(0, SHOWN).map(findingItem))
+		outdated && findings.length > 0 && empty('The cluster may have changed since these findings.'),
+		findings.length > 0 ? h('ol' + (outdated ? '.outdated' : ''), findings.slice(0, SHOWN).map(findingItem))
 			: !ended ? empty('Examining the cluster. This takes about five seconds.') : !error
 				&& (skipped.length > 0 ? empty('No problems found, but some checks are incomplete.') : h('p.empty.good', 'No problems found.')),
 		findings.length > SHOWN && empty(`And ${count(findings.length - SHOWN)} more. "rookery cluster doctor" prints all of them.`),
@@ -74,10 +93,10 @@ function findingsCard({ findings = [], skipped = [], error, details, endedAt } =
 
 // For the first view: the first few findings, or one line. Nothing for a user who may not see them.
 export function openFindings() {
-	const { report, denial } = want('doctor', before => load(before, true), IDLE_MS) ?? {}, findings = report?.findings ?? [];
+	const { report, denial } = theReport(true), findings = report && !report.outdated ? report.findings : [];
 	const all = h('a', { href: '#doctor' }, findings.length > SHOWN_FIRST ? `All ${count(findings.length)} findings` : 'Details');
 	return !denial && card('open-findings', 'Open findings', all, findings.length > 0 ? h('ol', findings.slice(0, SHOWN_FIRST).map(findingItem))
-		: failed('doctor') || (report?.endedAt === undefined ? empty('Checking…') : report.error ? h('p.empty.bad', report.error)
+		: failed('doctor') || (report?.endedAt === undefined || report.outdated ? empty('Checking…') : report.error ? h('p.empty.bad', report.error)
 			: h('p.empty.current', 'None.')));
 }
 
@@ -85,7 +104,7 @@ const listCard = (id, title, column, all = []) => all.length > 0 && card(id, tit
 	table([['Check', x => tag(x.check), 'line'], [column, x => x.text]], all.slice(0, SHOWN)));
 
 function doctorView() {
-	const { report, running = true, transactions, denial } = want('doctor', before => load(before, false), IDLE_MS) ?? {};
+	const { report, running = true, transactions, denial } = theReport(false);
 	const title = h('h1', 'Doctor', h('small', 'The checks of rookery cluster doctor, root cause first'));
 	if (denial)
 		return [title, card('findings', 'Findings', null, h('p.empty', h('b', denial), h('br'), 'This view requires Describe and '

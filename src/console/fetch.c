@@ -33,14 +33,19 @@ page_fetch_prepare(struct page_call *c, void *request, const struct rk_json *j)
 		p->partition_max_bytes = bytes_max;
 	kp_defaults(&kp_fetch_req_d, q); /* a consumer's request, without a session, that does not wait */
 	q->topics = asked.topics;
+	q->isolation_level = asked.isolation_level == 1;
 	q->max_bytes = p->partition_max_bytes;
 	c->scan = (struct page_scan){ .offset = p->fetch_offset, .end = end, .records_max = (int32_t)records,
-		.budget = &c->page->env->budget, .decoder = c->page->decoder, .topic = q->topics.at[0].topic };
+		.budget = &c->page->env->budget, .decoder = c->page->decoder, .topic = q->topics.at[0].topic,
+		.read_committed = q->isolation_level == 1 };
 	if (rk_json_get(j, "filter") == NULL)
 		return NULL;
 	struct page_filter *filter = rk_arena_raw(&c->arena, sizeof *filter);
 	c->scan.filter = filter;
-	return filter == NULL ? "the request is too large" : page_filter_read(filter, rk_json_get(j, "filter"));
+	if (c->page->cases == NULL)
+		c->page->cases = page_cases_new();
+	return filter == NULL || c->page->cases == NULL ? "the node has too little memory for a search"
+	    : page_filter_read(filter, rk_json_get(j, "filter"), c->page->cases);
 }
 
 int64_t
@@ -54,6 +59,20 @@ page_search_due_ms(struct page_call *c)
 	if (res->responses.len == 1 && res->responses.at[0].partitions.len == 1)
 		p->search_due_us += rk_max(res->responses.at[0].partitions.at[0].records.len, 0) / SEARCH_BYTES_PER_US;
 	return start_us / 1000;
+}
+
+static void
+list_aborted(struct page_call *c, const struct kp_fetch_res_responses_partitions *p)
+{
+	struct page_scan *s = &c->scan;
+
+	if (p->aborted_transactions.len <= 0)
+		return;
+	s->aborted = rk_arena_get(&c->arena, (size_t)p->aborted_transactions.len, sizeof *s->aborted);
+	s->aborted_count = s->aborted == NULL ? 0 : p->aborted_transactions.len; /* a full arena fails the call */
+	for (int32_t i = 0; i < s->aborted_count; i++)
+		s->aborted[i] = (struct page_aborted){ p->aborted_transactions.at[i].producer_id,
+			p->aborted_transactions.at[i].first_offset, false };
 }
 
 void
@@ -70,6 +89,8 @@ page_fetch_print(struct page_call *c)
 		rk_json_add_int(w, "error_code", p->error_code);
 		rk_json_add_int(w, "high_watermark", p->high_watermark);
 		rk_json_add_int(w, "log_start_offset", p->log_start_offset);
+		rk_json_add_int(w, "last_stable_offset", p->last_stable_offset);
+		list_aborted(c, p);
 		page_records(p->records.at, (size_t)rk_max(p->records.len, 0), &c->scan, w);
 	}
 	rk_json_end(w);

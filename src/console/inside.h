@@ -25,6 +25,7 @@ struct page {
 	uint32_t session_count;
 	struct page_doctor doctor;
 	struct page_decoder *decoder; /* NULL: no schema registry is configured */
+	struct page_cases *cases;     /* NULL until the first search */
 };
 
 /* One question, until it is answered. */

@@ -1,11 +1,13 @@
 // messages.js - the Messages tab of a topic: the messages of one partition or of all, and the search.
 import * as ask from './ask.js';
 import { cache, failed, onReset, soon, topicTab, want } from './frame.js';
-import { PAGE_ROWS, RUN_BYTES, Scan } from './scan.js';
-import { address, brief, button, bytes, changed, count, decoded, empty, h, inFull, known, tag, time } from './show.js';
+import { PAGE_ROWS, ROWS_MAX, RUN_BYTES, Scan } from './scan.js';
+import { address, brief, button, bytes, changed, count, decoded, empty, h, hex, inFull, known, localTime, tag, time, wholeSeconds,
+	zoneName } from './show.js';
 import { stateOf } from './status.js';
 
 const PARTITIONS_MAX = 1000, PATTERN_BYTES = 1024, PROGRESS_MS = 200, OFFSET_OUT_OF_RANGE = 1, THROTTLED = 89;
+const READ_UNCOMMITTED = 0, READ_COMMITTED = 1;
 const NO_SEARCH = Object.fromEntries(['key', 'whole', 'text', 'header', 'case', 'at', 'until', 'late', 'order'].map(x => [x]));
 const opened = new Set();
 let current; // the listing on the screen; any other stops reading
@@ -60,10 +62,11 @@ class Listing {
 	}
 
 	get troubles() {
-		const { skipped, failed: cursors } = this.scan;
+		const { skipped, undecoded, failed: cursors } = this.scan;
 		return [...this.notices, ...new Set(cursors.map(c => c.error.everywhere ? c.error.message
 			: `Partition ${c.partition} is incomplete. ${c.error.message}`)),
-		...skipped.count > 0 ? [skipped.text + (skipped.count > 1 ? ` ${count(skipped.count - 1)} more were skipped.` : '')] : []];
+		...skipped.count > 0 ? [skipped.text + (skipped.count > 1 ? ` ${count(skipped.count - 1)} more were skipped.` : '')] : [],
+		...undecoded.count > 0 ? [`Messages that could not be decoded as Avro were searched only as bytes: ${count(undecoded.count)}. ${undecoded.text}.`] : []];
 	}
 
 	#wanted = () => current === this && location.hash === this.hash;
@@ -80,15 +83,15 @@ class Listing {
 		this.waiting = undefined;
 	}
 
-	// One step of a scan.
-	#fetch = async (index, { offset, end, records, bytes: partition_max_bytes }) => {
-		const part = { ...this.t.parts.find(p => p.index === index) };
+	// One step of a scan. Only read_committed tells which transactions were aborted, but it stops at the first open one.
+	#fetch = async (index, step, isolation_level = READ_COMMITTED) => {
+		const part = { ...this.t.parts.find(p => p.index === index) }, { offset, end, records, bytes: partition_max_bytes } = step;
 		if (part.leader < 0)
 			throw new Error('It has no leader.');
 		if (stateOf(part.leader).down)
 			throw new Error('Its leader is unavailable.');
 		try {
-			const got = await ask.post('Fetch', { broker: part.leader, records, end, filter: this.q.filter, request: {
+			const got = await ask.post('Fetch', { broker: part.leader, records, end, filter: this.q.filter, request: { isolation_level,
 				topics: [{ topic: part.topic, partitions: [{ partition: index, fetch_offset: offset, partition_max_bytes }] }] } });
 			if (got.throttle_time_ms > 0 || got.error_code === THROTTLED) {
 				await this.#pause('Throttled by your quota.', Math.max(got.throttle_time_ms, 100));
@@ -100,6 +103,8 @@ class Listing {
 			if (got.error_code === OFFSET_OUT_OF_RANGE && part.start > offset)
 				return { records: [], next: Math.min(part.start, end), scanned_bytes: 0, scanned_records: 0 };
 			await ask.good(got, 'these messages');
+			if (got.next === offset && isolation_level === READ_COMMITTED && got.last_stable_offset <= offset)
+				return step.settling ? got : this.#fetch(index, step, READ_UNCOMMITTED);
 			if (got.next === offset && got.high_watermark < end)
 				throw new Error('Its leader has changed.');
 			return got.next === offset ? { ...got, next: end } : got; // compaction has removed the rest
@@ -159,6 +164,17 @@ class Listing {
 		return this.follows && Object.assign(this, { older: this.rows, scan });
 	}
 
+	// Updates the rows whose transactions have ended since they were read.
+	async settle() {
+		for (const [index, rows] of ask.grouped(this.rows.filter(r => r.transaction === 'pending'), r => r.partition)) {
+			const offsets = rows.map(r => r.offset);
+			const got = await this.#fetch(index, { offset: Math.min(...offsets), end: Math.max(...offsets) + 1, records: ROWS_MAX, settling: true })
+				.catch(() => {}); // the rows stay pending
+			for (const { offset, transaction } of got?.records ?? [])
+				Object.assign(rows.find(r => r.offset === offset) ?? {}, { transaction });
+		}
+	}
+
 	async more() {
 		if (!this.follows)
 			return this.scan.more();
@@ -178,6 +194,8 @@ async function load(t, q, before) {
 		await listing.open(PAGE_ROWS);
 		await (q.searching ? void listing.scan.run() : listing.scan.run()); // a search shows its progress
 	}
+	if (listing === before)
+		await listing.settle();
 	const refusal = listing.scan.failed.find(c => c.error.everywhere)?.error;
 	if (refusal && !q.searching)
 		throw refusal;
@@ -186,37 +204,40 @@ async function load(t, q, before) {
 
 // --- the table
 
-const foldCase = text => text.replace(/[A-Z]+/g, letters => letters.toLowerCase()); // as the node does
-
-// The part of a key or value around the first occurrence of the pattern. The column has about width characters.
-function excerpt(field, pattern, filter, width) {
-	const text = pattern && field?.bytes ? decoded(field).text : undefined;
-	if (text !== undefined)
-		field.match ??= filter.match_case ? text.indexOf(pattern) : foldCase(text).indexOf(foldCase(pattern));
-	if (!(field?.match >= 0))
+// The part of a key or value around the match that the node has found. The column has about width characters.
+function excerpt(field, width) {
+	if (!field?.match || field.match[1] > decoded(field).raw.length)
 		return brief(field);
-	const at = field.match, end = at + pattern.length, start = end > width ? Math.max(at - Math.floor(width / 3), 0) : 0;
-	return h('code', start > 0 && '…', text.slice(start, at), h('mark', text.slice(at, end)), text.slice(end, end + 200));
+	const { raw, text, match: [from, to] } = field, isText = text !== undefined;
+	const show = some => isText ? new TextDecoder().decode(some, { stream: true }) : hex(some);
+	const before = show(raw.subarray(Math.max(from - 200, 0), from)), match = show(raw.subarray(from, to)), gap = isText ? '' : ' ';
+	const start = before.length + match.length > width ? Math.max(before.length - Math.floor(width / 3), 0) : 0;
+	return [!isText && tag('hex'), h('code', start > 0 && '…', before && before.slice(start) + gap, h('mark', match), gap, show(raw.subarray(to, to + 200)))];
 }
 
 // A key or value in an opened row. avro is what the node has made of it, if it starts with a schema ID.
 const dataInFull = (title, field, avro) => avro?.json ? inFull(`${title}, Avro schema ${avro.schema}, as JSON`, avro.json)
 	: [inFull(title, field), avro && h('p.dim', `Not shown as Avro. ${avro.error}.`)];
 
-function messageRows(r, id, { partition, filter }) {
+const OUTCOMES = { aborted: ['bad', 'Its transaction was aborted. Consumers with read_committed skip it.'],
+	pending: ['warn', 'Its transaction, or an earlier one, is still open. Consumers with read_committed wait.'] };
+const outcomeTag = ({ transaction }) => transaction in OUTCOMES
+	&& h('span.tag.' + OUTCOMES[transaction][0], { title: OUTCOMES[transaction][1] }, transaction);
+
+function messageRows(r, id, { partition }) {
 	const marker = r.control && r.key && (['abort', 'commit'][decoded(r.key).raw[3]] ?? 'control') + ' marker';
 	const toggle = () => getSelection().isCollapsed && soon(opened.delete(id) || opened.add(id));
-	const all = partition === 'all';
-	return [h('tr.record', { onclick: toggle }, all && h('td.n', r.partition),
+	const all = partition === 'all', narrow = innerWidth < 1200;
+	return [h('tr.record' + (r.transaction === 'aborted' ? '.aborted' : ''), { onclick: toggle }, all && h('td.n', r.partition),
 		h('td.n', h('button', { 'aria-expanded': String(opened.has(id)) }, r.offset)),
-		h('td.dim', time(r.timestamp)), h('td', !marker && excerpt(r.key_avro?.json ?? r.key, filter?.key, filter, 18)),
-		h('td', marker ? tag(marker) : [r.value_avro?.json && tag('avro'), excerpt(r.value_avro?.json ?? r.value, filter?.text, filter, 54)]),
-		h('td', r.headers.slice(0, 4).map(([k, v], i) => [i > 0 && ', ', brief(k), '=', brief(v)]))),
+		h('td.dim.time', time(r.timestamp)), h('td', !marker && excerpt(r.key_avro?.json ?? r.key, narrow ? 10 : 18)),
+		h('td', marker ? tag(marker) : [outcomeTag(r), r.value_avro?.json && tag('avro'), excerpt(r.value_avro?.json ?? r.value, narrow ? 16 : 48)]),
+		h('td.headers', r.headers.slice(0, 4).map(([k, v], i) => [i > 0 && ', ', brief(k), '=', brief(v)]))),
 	opened.has(id) && h('tr.opened', h('td', { colspan: all ? 2 : 1 }), h('td', { colspan: 4 }, dataInFull('Key', r.key, r.key_avro),
 		dataInFull('Value', r.value, r.value_avro), r.headers.map(([k, v]) => inFull(['Header ', brief(k)], v)),
 		r.header_count > r.headers.length && h('p.dim', `and ${count(r.header_count - r.headers.length)} more headers`),
 		tag('compression ' + r.codec), r.producer_id >= 0 && tag('producer ' + r.producer_id),
-		r.transactional && tag('transactional')))];
+		r.transaction && tag('transaction ' + r.transaction)))];
 }
 
 function messageTable(t, q, listing) {
@@ -246,28 +267,30 @@ function restart(t, hash) {
 	soon();
 }
 
+// An offset belongs to one partition and one search. Only the choice of Oldest outlasts them.
+const keptStart = where => where.from === '0' ? 0 : undefined;
+
 function positionBar(t, where, q, listing) {
 	const part = t.parts.find(p => p.index === q.partition), rows = listing?.rows ?? [];
-	const from = offset => ({ partition: q.partition, from: offset, order: undefined, at: q.searching ? where.at : undefined });
-	const newest = changed({ ...from(undefined), order: q.searching && where.at ? 'newest' : undefined });
+	const from = offset => ({ partition: q.partition, from: offset, order: undefined });
+	const newest = changed({ ...from(undefined), order: where.at ? 'newest' : undefined });
 	const offsets = rows.map(r => r.offset), paging = part && !q.searching && listing;
 	const first = rows.length ? Math.min(...offsets) : part?.end, next = Math.max(...offsets) + 1;
-	const select = e => location.assign(changed({ partition: e.target.value, from: where.from === '0' ? 0 : undefined,
-		at: q.searching ? where.at : undefined }));
+	const select = e => location.assign(changed({ partition: e.target.value, from: keptStart(where) }));
 	return h('div.bar',
 		h('select', { 'aria-label': 'Partition', value: q.partition, onchange: select },
 			t.parts.length > 1 && h('option', { value: 'all', selected: !part }, 'All partitions'),
 			t.parts.map(p => h('option', { value: p.index, selected: p === part }, 'Partition ' + p.index))),
 		h('a.button' + (q.backward ? '.here' : ''), { href: newest, onclick: () => restart(t, newest) }, 'Newest'),
-		button('Oldest', from(0), !q.backward && q.from === 0 && (q.searching || !where.at)),
+		button('Oldest', from(0), !q.backward && q.from === 0),
 		part && h('input', { type: 'number', min: 0, placeholder: 'From offset', 'aria-label': 'From offset', value: where.from,
 			onchange: e => location.assign(changed(from(e.target.value))) }),
-		h('span.grow'), paging && [button('Earlier', first > part.start && from(Math.max(first - PAGE_ROWS, part.start))),
+		h('span.grow'), paging && [button('Earlier', first > part.start && { ...from(Math.max(first - PAGE_ROWS, part.start)), at: undefined }),
 			button('Later', !q.backward && rows.length > 0 && next < part.end && from(next))]);
 }
 
 function searchForm(t, where, q) {
-	const local = ms => known(ms) ? time(ms).slice(0, 19).replace(' ', 'T') : undefined;
+	const local = ms => localTime(ms)?.slice(0, 19);
 	const field = (label, name, more) => h('label', label, h('input', { name, value: where[name], autocomplete: 'off', ...more }));
 	// The ID makes morph() replace a checkbox whose state in the URL has changed.
 	const option = (label, name) => h('label.option',
@@ -276,7 +299,7 @@ function searchForm(t, where, q) {
 		e.preventDefault();
 		const form = Object.fromEntries(new FormData(e.target));
 		const utc = (text, ms) => text && new Date(+new Date(text) + ms).toISOString();
-		restart(t, changed({ ...NO_SEARCH, ...form, partition: q.partition, at: utc(form.at, 0), until: utc(form.until, 999) }));
+		restart(t, changed({ ...NO_SEARCH, ...form, partition: q.partition, from: keptStart(where), at: utc(form.at, 0), until: utc(form.until, 999) }));
 	};
 	const clear = e => {
 		e.target.form.reset();
@@ -284,15 +307,19 @@ function searchForm(t, where, q) {
 	};
 	return h('form', { id: 'search', role: 'search', onsubmit: submit },
 		field('Key contains', 'key'), field('Value contains', 'text'), field('Header', 'header', { placeholder: 'name or name=text' }),
-		field('From time', 'at', { type: 'datetime-local', step: 1, value: local(q.filter?.since) }),
-		field('To time', 'until', { type: 'datetime-local', step: 1, value: local(q.filter?.until) }),
+		field(`From time (${zoneName()})`, 'at', { type: 'datetime-local', step: 1, value: local(q.filter?.since) }),
+		field(`To time (${zoneName()})`, 'until', { type: 'datetime-local', step: 1, value: local(q.filter?.until) }),
 		h('div.bar', h('button.primary', 'Search'), q.filter && h('button', { type: 'button', id: 'clear', onclick: clear }, 'Clear'),
 			option('Whole key', 'whole'), option('Match case', 'case'),
-			h('span.grow.dim', 'Text is matched literally: no wildcards or regular expressions.')));
+			h('span.grow.dim', 'Finds text as it is stored or displayed. No wildcards or regular expressions.')));
 }
 
+const rangeOf = ({ partition, from, filter: { since, until } = {} }) => [partition === 'all' ? 'all partitions' : `partition ${partition}`,
+	from > 0 && `from offset ${count(from)}`, known(since) && `from ${time(since, wholeSeconds)}`, known(until) && `to ${time(until, wholeSeconds)}`]
+	.filter(x => x).join(' ');
+
 function statusBar(listing) {
-	const { scan } = listing, matches = scan.dropped + scan.rows.length, partial = listing.incomplete || scan.skipped.count > 0;
+	const { scan } = listing, matches = scan.dropped + scan.rows.length, partial = listing.incomplete || scan.skipped.count + scan.undecoded.count > 0;
 	const action = (id, text, deed) => h('button', { id, onclick: () => soon(deed()) }, text);
 	const resume = text => action('continue', text, () => scan.run());
 	const [text, tool] = scan.state === 'running' ? [listing.waiting ?? 'Searching…', action('cancel', 'Cancel', () => scan.cancel())]
@@ -302,7 +329,7 @@ function statusBar(listing) {
 		: scan.state === 'full' ? [`Paused after ${count(matches)} matches.`] : [partial ? 'Finished, with gaps.' : 'Finished.'];
 	return h('div.bar', { id: 'progress', role: 'status' }, h('progress', { value: scan.progress.toFixed(3) }), h('b', text),
 		h('span.grow.dim', `${count(matches)} ${matches === 1 ? 'match' : 'matches'} in ${count(scan.scannedRecords)} messages, `
-			+ `${bytes(scan.scannedBytes)} scanned, ${Math.floor(100 * scan.progress)}% of the range`), tool);
+			+ `${bytes(scan.scannedBytes)} scanned, ${Math.floor(100 * scan.progress)}% of ${rangeOf(listing.q)}`), tool);
 }
 
 function footer(q, listing) {

@@ -337,6 +337,7 @@ page_close(struct page *p)
 	rk_assert(p->asks == 0 && p->searches == 0 && p->lists == 0 && p->logins == 0);
 	if (p->decoder != NULL)
 		p->decoder->release(p->decoder);
+	rk_mem_put(p->cases);
 	page_doctor_close(p);
 	page_door_close(p);
 	node_visits_free(p->visits);

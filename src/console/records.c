@@ -15,11 +15,61 @@ struct reading {
 	uint64_t scanned;          /* bytes of batches, after decompression */
 	int64_t examined;          /* records in the range, whether they matched or not */
 	int64_t first_ms, last_ms; /* of those */
+	const char *transaction;   /* the outcome for the current batch; NULL: it is in none */
+	int64_t undecoded;
+	char undecoded_why[300];
 };
 
-static void
-bytes(struct rk_json_writer *w, const char *name, struct rk_str s, int32_t most)
+/* --- transactions */
+
+static int
+by_producer_and_offset(const void *a, const void *b)
 {
+	const struct page_aborted *x = a, *y = b;
+	int order = rk_by_i64(&x->producer_id, &y->producer_id);
+
+	return order != 0 ? order : rk_by_i64(&x->first_offset, &y->first_offset);
+}
+
+/* The last aborted transaction of the batch's producer that began at or before the batch, or NULL. */
+static struct page_aborted *
+last_aborted(const struct page_scan *s, const void *batch)
+{
+	const struct page_aborted key = { kp_batch_producer(batch), kp_batch_base(batch), false };
+	int32_t low = 0, high = s->aborted_count;
+
+	while (low < high) {
+		int32_t middle = low + (high - low) / 2;
+		if (by_producer_and_offset(&s->aborted[middle], &key) <= 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low > 0 && s->aborted[low - 1].producer_id == key.producer_id ? &s->aborted[low - 1] : NULL;
+}
+
+/* Called for each batch in order. */
+static const char *
+transaction_of(const struct page_scan *s, const void *batch)
+{
+	struct page_aborted *aborted = last_aborted(s, batch);
+	int16_t attr = kp_batch_attr(batch);
+
+	if (aborted != NULL && (attr & KP_ATTR_CONTROL))
+		aborted->ended = true;
+	if ((attr & KP_ATTR_CONTROL) || !(attr & KP_ATTR_TXN))
+		return NULL;
+	return !s->read_committed ? "pending" : aborted != NULL && !aborted->ended ? "aborted" : "committed";
+}
+
+/* --- keys and values */
+
+/* "match" has the positions at which the pattern, which may be NULL, starts and ends. */
+static void
+bytes(struct rk_json_writer *w, const char *name, struct rk_str s, int32_t most, const struct page_pattern *pattern)
+{
+	struct page_span found;
+
 	if (s.len < 0) {
 		rk_json_add(w, name, "null");
 		return;
@@ -27,34 +77,81 @@ bytes(struct rk_json_writer *w, const char *name, struct rk_str s, int32_t most)
 	rk_json_object(w, name);
 	rk_json_add_int(w, "bytes", s.len);
 	rk_json_add_base64(w, "base64", (struct rk_str){ s.at, (int32_t)rk_min(s.len, most) });
+	if (pattern != NULL && page_pattern_find(pattern, s, &found) && found.end > 0) {
+		rk_json_array(w, "match");
+		rk_json_add_int(w, NULL, found.start);
+		rk_json_add_int(w, NULL, found.end);
+		rk_json_end(w);
+	}
 	rk_json_end(w);
+}
+
+static const struct page_pattern *
+pattern_for(const struct reading *r, bool is_key)
+{
+	return r->scan->filter == NULL ? NULL : is_key ? &r->scan->filter->key : &r->scan->filter->text;
+}
+
+struct decoded {
+	struct rk_avro_frame frame;
+	struct rk_str json; /* null: why has the reason. Both are valid until the next call of decode */
+	const char *why;
+};
+
+/* False: the key or value is not framed as Avro, or there is no decoder. */
+static bool
+decode(struct reading *r, struct kp_record k, bool is_key, struct decoded *d)
+{
+	struct page_decoder *decoder = r->scan->decoder;
+	struct rk_str name, value, header = RK_STR_NULL;
+
+	if (decoder == NULL)
+		return false;
+	while (kp_record_header(&k, &name, &value))
+		header = rk_str_is(name, is_key ? RK_AVRO_KEY_HEADER : RK_AVRO_VALUE_HEADER) ? value : header;
+	if (!rk_avro_unframe(is_key ? k.key : k.value, header, &d->frame))
+		return false;
+	if (!r->has_decoded)
+		decoder->begin(decoder);
+	r->has_decoded = true;
+	d->json = decoder->decode(decoder, d->frame, r->scan->topic, is_key, &d->why);
+	return true;
 }
 
 /* If the key or value is framed as Avro, adds a member with its "schema", and its "json" or an "error". */
 static void
-avro(struct reading *r, struct kp_record k, bool is_key)
+avro(struct reading *r, const struct kp_record *k, bool is_key)
 {
-	struct rk_str name, value, header = RK_STR_NULL;
-	struct rk_avro_frame frame;
 	char id[RK_AVRO_ID_TEXT];
-	const char *why;
+	struct decoded d;
 
-	while (kp_record_header(&k, &name, &value))
-		header = rk_str_is(name, is_key ? RK_AVRO_KEY_HEADER : RK_AVRO_VALUE_HEADER) ? value : header;
-	if (!rk_avro_unframe(is_key ? k.key : k.value, header, &frame))
+	if (!decode(r, *k, is_key, &d))
 		return;
-	if (!r->has_decoded)
-		r->scan->decoder->begin(r->scan->decoder);
-	r->has_decoded = true;
-	struct rk_str json = r->scan->decoder->decode(r->scan->decoder, frame, r->scan->topic, is_key, &why);
 	rk_json_object(r->json, is_key ? "key_avro" : "value_avro");
-	rk_json_add_text(r->json, "schema", rk_avro_id_text(frame.id, id));
-	if (json.len < 0)
-		rk_json_add_text(r->json, "error", why);
+	rk_json_add_text(r->json, "schema", rk_avro_id_text(d.frame.id, id));
+	if (d.json.len < 0)
+		rk_json_add_text(r->json, "error", d.why);
 	else
-		bytes(r->json, "json", json, PAGE_SHOWN);
+		bytes(r->json, "json", d.json, PAGE_SHOWN, pattern_for(r, is_key));
 	rk_json_end(r->json);
 }
+
+/* Looks in the stored bytes, and in the JSON that is displayed for Avro. */
+static bool
+has_pattern(struct reading *r, const struct kp_record *k, bool is_key)
+{
+	struct decoded d;
+
+	if (page_pattern_find(pattern_for(r, is_key), is_key ? k->key : k->value, NULL))
+		return true;
+	if (!decode(r, *k, is_key, &d))
+		return false;
+	if (d.json.len < 0 && r->undecoded++ == 0)
+		rk_str_copy(r->undecoded_why, sizeof r->undecoded_why, rk_str_of(d.why));
+	return page_pattern_find(pattern_for(r, is_key), d.json, NULL);
+}
+
+/* --- records and batches */
 
 static void
 record(struct reading *r, const void *batch, struct kp_record *k)
@@ -68,20 +165,20 @@ record(struct reading *r, const void *batch, struct kp_record *k)
 	rk_json_add_int(w, "timestamp", k->ms);
 	rk_json_add_text(w, "codec", kp_codec_name(attr & KP_ATTR_CODEC));
 	rk_json_add_int(w, "producer_id", kp_batch_producer(batch));
-	rk_json_add_bool(w, "transactional", attr & KP_ATTR_TXN);
+	rk_json_add_str(w, "transaction", rk_str_of(r->transaction));
 	rk_json_add_bool(w, "control", attr & KP_ATTR_CONTROL);
 	rk_json_add_int(w, "header_count", k->headers);
-	bytes(w, "key", k->key, PAGE_SHOWN);
-	bytes(w, "value", k->value, PAGE_SHOWN);
-	if (r->scan->decoder != NULL && !(attr & KP_ATTR_CONTROL)) {
-		avro(r, *k, true);
-		avro(r, *k, false);
+	bytes(w, "key", k->key, PAGE_SHOWN, pattern_for(r, true));
+	bytes(w, "value", k->value, PAGE_SHOWN, pattern_for(r, false));
+	if (!(attr & KP_ATTR_CONTROL)) {
+		avro(r, k, true);
+		avro(r, k, false);
 	}
 	rk_json_array(w, "headers");
 	for (int i = 0; i < PAGE_HEADERS && kp_record_header(k, &key, &value); i++) {
 		rk_json_array(w, NULL);
-		bytes(w, NULL, key, HEADER_SHOWN);
-		bytes(w, NULL, value, HEADER_SHOWN);
+		bytes(w, NULL, key, HEADER_SHOWN, NULL);
+		bytes(w, NULL, value, HEADER_SHOWN, NULL);
 		rk_json_end(w);
 	}
 	rk_json_end(w);
@@ -108,7 +205,8 @@ examine(struct reading *r, const void *batch, struct kp_record *k)
 
 	r->first_ms = r->examined++ == 0 ? k->ms : r->first_ms;
 	r->last_ms = k->ms;
-	if (filter == NULL || page_filter_matches(filter, k, (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0))
+	if (filter == NULL || (page_filter_admits(filter, k, (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0)
+	    && has_pattern(r, k, true) && has_pattern(r, k, false)))
 		record(r, batch, k);
 }
 
@@ -121,6 +219,7 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 	struct kp_records_iter it;
 	struct kp_record k;
 
+	r->transaction = transaction_of(r->scan, b);
 	if (kp_batch_check(b, len) != RK_OK || codec >= KP_CODECS)
 		return "it is corrupt";
 	enum rk_err err = codec == KP_NONE ? RK_OK
@@ -155,6 +254,8 @@ page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct 
 
 	rk_arena_init(&a, MEMORY);
 	a.budget = scan->budget;
+	if (scan->aborted_count > 0)
+		qsort(scan->aborted, (size_t)scan->aborted_count, sizeof *scan->aborted, by_producer_and_offset);
 	rk_json_array(w, "records");
 	while (len > 16 && trouble == NULL && !full(&r) && r.scanned < PAGE_STEP_BYTES) {
 		int64_t size = kp_batch_bytes(p), base = kp_batch_base(p);
@@ -180,6 +281,10 @@ page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct 
 	if (r.examined > 0) {
 		rk_json_add_int(w, "first_timestamp", r.first_ms);
 		rk_json_add_int(w, "last_timestamp", r.last_ms);
+	}
+	if (r.undecoded > 0) {
+		rk_json_add_int(w, "undecoded", r.undecoded);
+		rk_json_add_text(w, "undecoded_why", r.undecoded_why);
 	}
 	if (trouble != NULL)
 		rk_json_add_text(w, "trouble", trouble);

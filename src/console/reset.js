@@ -1,14 +1,15 @@
 // reset.js - resets the offsets of a group: first a preview, then exactly the offsets that it showed.
 import * as ask from './ask.js';
 import { actionButton, check, field, input, openDialog, select } from './dialog.js';
-import { count, h, known, table } from './show.js';
+import { count, h, known, table, zoneName } from './show.js';
 
 const MODES = [['earliest', 'The earliest offset'], ['latest', 'The latest offset'], ['time', 'A time'], ['offset', 'An offset'],
 	['shift', 'The current offset plus a number']];
 const SHOWN = 200, PARTITIONS_MAX = 2000; // what fits in one request
 const ACTIVE = 'The group has members. Stop its consumers, then reset the offsets';
 const HINTS = { UNKNOWN_MEMBER_ID: ACTIVE, NON_EMPTY_GROUP: ACTIVE, REBALANCE_IN_PROGRESS: ACTIVE };
-const RIGHT = 'Read on the group and on its topics';
+const RIGHT = 'Read on the group and on its topics', COMMITTED = '*';
+const topicsOf = g => [...new Set(g.parts?.map(p => p.topic))].sort();
 
 function target(p, { mode, number }) {
 	const wished = { earliest: p.start, latest: p.end, time: p.found >= 0 ? p.found : p.end, offset: Number(number),
@@ -16,20 +17,26 @@ function target(p, { mode, number }) {
 	return Math.min(Math.max(wished, p.start), p.end);
 }
 
-// The partitions in which the group has an offset, each with its new offset as `to`.
+// The chosen partitions, each with its new offset as `to`. A topic stands for all its partitions, as with the option
+// --topic of `rookery consumer-groups`. COMMITTED is its --all-topics.
 async function plan(group, values) {
 	const { list: [g], troubles } = await ask.lagging([group]);
 	if (!g.parts)
 		throw new Error(troubles[0] ?? 'The offsets of the group cannot be read.');
 	if (g.members?.length > 0)
 		throw new Error(ACTIVE + '.');
-	const own = g.parts.filter(p => p.offset >= 0 && (values.topic === '' || p.topic === values.topic));
-	if (own.length === 0 || own.length > PARTITIONS_MAX)
-		throw new Error(own.length === 0 ? 'The group has no offsets to reset.'
+	const current = new Map(g.parts.filter(p => p.offset >= 0).map(p => [`${p.index} ${p.topic}`, p.offset]));
+	const topics = await ask.topics(['', COMMITTED].includes(values.topic) ? topicsOf(g) : [values.topic]);
+	for (const t of topics)
+		await ask.good(t, 'the topic ' + t.name);
+	const parts = topics.flatMap(t => t.parts).map(p => ({ ...p, offset: current.get(`${p.index} ${p.topic}`) }))
+		.filter(p => values.topic !== COMMITTED || known(p.offset)).sort((a, b) => (a.topic > b.topic) - (a.topic < b.topic) || a.index - b.index);
+	if (parts.length === 0 || parts.length > PARTITIONS_MAX)
+		throw new Error(parts.length === 0 ? 'The group has no offsets to reset.'
 			: `The console resets at most ${count(PARTITIONS_MAX)} partitions at once. Choose one topic, or use rookery consumer-groups.`);
-	const topics = new Map((await ask.topics([...new Set(own.map(p => p.topic))])).map(t => [t.name, t.parts]));
-	const parts = own.map(p => ({ ...p, end: undefined, leader: topics.get(p.topic)?.find(q => q.index === p.index)?.leader ?? -1 }))
-		.sort((a, b) => (a.topic > b.topic) - (a.topic < b.topic) || a.index - b.index);
+	const unset = values.mode === 'shift' && parts.find(p => !known(p.offset));
+	if (unset)
+		throw new Error(`The group has no offset for ${unset.topic}-${unset.index} to add to. Choose only the partitions with an offset.`);
 	await ask.offsets(parts, ask.EARLIEST, 'start', troubles);
 	if (values.mode === 'time')
 		await ask.offsets(parts, Math.max(+new Date(values.time), 0), 'found', troubles);
@@ -60,35 +67,21 @@ async function apply(g, parts) {
 	});
 }
 
-function resetOffsets(g) {
-	const names = [...new Set(g.parts?.map(p => p.topic))].sort();
-	let planned;
-	const setPlan = (form, parts) => {
-		planned = parts;
-		form.elements.confirm.textContent = parts ? 'Reset the offsets' : 'Preview';
-		form.elements.confirm.classList.toggle('danger', Boolean(parts));
-	};
-	openDialog({
-		title: ['Reset the offsets of ', h('bdi', g.name)],
-		fields: [h('div.row', field('Topic', select('topic', [['', 'All topics of the group'], ...names.map(n => [n, n])])),
-			field('Reset to', select('mode', MODES))),
-		field('Time, in your time zone', input('time', { type: 'datetime-local', step: 1, required: '' })),
-		field('Number', input('number', { type: 'number', required: '' }), 'The result is kept between the earliest and the latest offset.')],
-		changed(form) {
-			const { mode, time, number } = form.elements;
-			time.parentNode.hidden = time.disabled = mode.value !== 'time';
-			number.parentNode.hidden = number.disabled = !['offset', 'shift'].includes(mode.value);
-			setPlan(form, undefined);
-		},
-		async submit(values, form) {
-			const parts = planned;
-			setPlan(form, undefined);
-			if (parts)
-				return apply(g, parts);
-			setPlan(form, await plan(g, values));
-			return preview(planned);
-		},
-	});
-}
+const resetOffsets = g => openDialog({
+	title: ['Reset the offsets of ', h('bdi', g.name)], verb: 'Preview',
+	fields: [h('div.row', field('Topic', select('topic', [['', 'All topics of the group'], [COMMITTED, 'Only partitions with an offset'],
+		...topicsOf(g).map(n => [n, n])])), field('Reset to', select('mode', MODES))),
+	field(`Time (${zoneName()})`, input('time', { type: 'datetime-local', step: 1, required: '' })),
+	field('Number', input('number', { type: 'number', required: '' }), 'The result is kept between the earliest and the latest offset.')],
+	changed(form) {
+		const { mode, time, number } = form.elements;
+		time.parentNode.hidden = time.disabled = mode.value !== 'time';
+		number.parentNode.hidden = number.disabled = !['offset', 'shift'].includes(mode.value);
+	},
+	async submit(values) {
+		const parts = await plan(g, values);
+		return { shown: preview(parts), verb: 'Reset the offsets', confirm: () => apply(g, parts) };
+	},
+});
 
 export const groupActions = g => h('div.actions', actionButton('reset', 'Reset offsets', () => resetOffsets(g)));

@@ -14,6 +14,7 @@ export class Scan {
 	dropped = 0; // rows that made room for later ones
 	scannedBytes = 0;
 	skipped = { count: 0 }; // batches that cannot be read, and the text for the first
+	undecoded = { count: 0 }; // likewise, records whose Avro could not be searched
 	#records = 0; // scanned, without those of unfinished windows
 	#workers = 0;
 	#bytesMax;
@@ -160,6 +161,8 @@ export class Scan {
 	// Counts a step whose result is kept.
 	#count(c, got) {
 		this.#records += got.scanned_records;
+		this.undecoded.count += got.undecoded ?? 0;
+		this.undecoded.text ??= got.undecoded_why;
 		if (got.trouble && this.skipped.count++ === 0)
 			this.skipped.text = `The batch before offset ${got.next} of partition ${c.partition} was skipped: ${got.trouble}.`;
 	}

@@ -83,10 +83,36 @@ export function bytes(n, per = '') {
 	return `${x.toFixed(i > 0 && x < 100 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][i]}${per}`;
 }
 
-// In the visitor's zone.
-export function time(ms) {
+// The time in the browser's zone, without the zone: for a form, whose label names it.
+export function localTime(ms) {
 	const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
-	return ms < 0 || Number.isNaN(+local) ? NONE : local.toISOString().replace('T', ' ').slice(0, -1);
+	return ms < 0 || Number.isNaN(+local) ? undefined : local.toISOString().slice(0, -1);
+}
+
+export const zoneName = () => new Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+// Every time on the screen comes from here, and so has its offset from UTC. cut gets "2024-05-01 14:00:00.000".
+export function time(ms, cut = text => text) {
+	const local = localTime(ms), east = -Math.round(new Date(ms).getTimezoneOffset()), minutes = Math.abs(east) % 60;
+	return !local ? NONE : `${cut(local.replace('T', ' '))} UTC`
+		+ (east === 0 ? '' : `${east > 0 ? '+' : '-'}${Math.floor(Math.abs(east) / 60)}${minutes ? ':' + String(minutes).padStart(2, '0') : ''}`);
+}
+
+export const wholeSeconds = text => text.slice(0, -4);
+
+// Such as "1 day 12 hours".
+export function exactDuration(ms) {
+	const units = [['day', 864e5], ['hour', 36e5], ['minute', 6e4], ['second', 1e3], ['millisecond', 1]];
+	return units.map(([unit, size], i) => [unit, Math.floor(ms % (units[i - 1]?.[1] ?? Infinity) / size)]).filter(([, n]) => n > 0)
+		.map(([unit, n]) => `${count(n)} ${unit}${n > 1 ? 's' : ''}`).join(' ') || '0 milliseconds';
+}
+
+// What the value of a config means, if it is a time or a size.
+export function inUnits({ name, value }) {
+	const unit = /\.(ms|bytes)$/.exec(name)?.[1], n = /^[-+]?\d+$/.test(value) ? Number(value) : NaN;
+	if (!unit || !(n >= 0))
+		return n === -1 && /^(log\.)?retention\./.test(name) ? 'unlimited' : undefined;
+	return n >= 2 ** 63 ? 'unlimited' : unit === 'bytes' ? bytes(n) : name.endsWith('.until.ms') ? n > 0 && time(n, wholeSeconds) : exactDuration(n);
 }
 
 // --- pieces
@@ -107,7 +133,7 @@ export function table(columns, all, nothing) {
 	return h('table', h('thead', h('tr', columns.map(([title, , kind = '', by]) => h('th.' + kind, !by ? title
 		: h('a', { href: changed({ sort: title, page: undefined, down: (sort === title ? !down : kind === 'n') ? 1 : undefined }) },
 			title, sort === title && (down ? ' ↓' : ' ↑')))))),
-	h('tbody', all.map(row => h('tr', columns.map(([, cell, kind = '']) => h('td.' + kind, cell(row)))))));
+	h('tbody', all.map(row => h('tr', columns.map(([, cell, kind = '']) => h('td.' + kind, kind ? cell(row) : h('div.text', cell(row))))))));
 }
 
 // The rows to be shown, in the order that was asked for, and the line below them.
@@ -131,7 +157,7 @@ export function pagedTable(columns, all, nothing) {
 
 // --- the bytes of records
 
-const hex = b => Array.from(b, x => x.toString(16).padStart(2, '0')).join(' ');
+export const hex = b => Array.from(b, x => x.toString(16).padStart(2, '0')).join(' ');
 
 // { raw, text }: text is undefined where they are no UTF-8, or have characters that nobody writes.
 export function decoded(field) {

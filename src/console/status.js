@@ -3,10 +3,10 @@
 // The metadata says that a dead broker is alive until the controller fences it, and for ever without a quorum. So the
 // console asks each broker for its own health, and trusts neither source alone.
 import * as ask from './ask.js';
-import { FRESH_MS, beforeView, markStale, problem, theCluster, want } from './frame.js';
+import { FRESH_MS, beforeView, cache, markStale, problem, theCluster, want } from './frame.js';
 import { tag } from './show.js';
 
-const PROBE_MS = 3000;
+const PROBE_MS = 3000, SILENT_VOTER_MS = 5000;
 // A browser opens only six connections to a node. Fenced brokers are often gone, and must not delay the others.
 const probing = ask.limiter(3), probingFenced = ask.limiter(1);
 const UNKNOWN = { text: 'unknown', mood: 'dim', pending: true };
@@ -63,6 +63,35 @@ function markMetadata(report) {
 		markStale(`The metadata of node ${report.node} is stale: ${report.stale}.`, report.stale_for_ms);
 }
 
+// When a node was last seen to change its state, and since when the console has been watching without a break.
+export const lastChange = { at: -Infinity, watchedSince: 0 };
+const facts = new Map();
+
+function observe(name, value) {
+	if (value === undefined)
+		return;
+	if (facts.has(name) && facts.get(name) !== value)
+		lastChange.at = performance.now();
+	facts.set(name, value);
+}
+
+// This covers the nodes that are only controllers.
+async function fetchingVoters() {
+	const { current_voters: voters } = await ask.quorum(), newest = Math.max(...voters.map(v => v.last_fetch_timestamp));
+	return String(voters.filter(v => newest - v.last_fetch_timestamp < SILENT_VOTER_MS).map(v => v.replica_id).sort());
+}
+
+function observeAll(health, c) {
+	observe('node', String([Boolean(cache.get('hello').error), Boolean(health.stale), Boolean(health.not_ready), Boolean(health.warning)]));
+	observe('brokers', c && String(c.brokers.map(b => b.broker_id)));
+	for (const [id, state] of states)
+		observe(id, state.pending ? undefined : state.text);
+	if (c?.described && !health.stale)
+		observe('voters', want('voters', () => fetchingVoters().catch(() => {})));
+}
+
+document.addEventListener('visibilitychange', () => lastChange.watchedSince = performance.now());
+
 beforeView(({ health, node }) => {
 	const brokers = theCluster()?.brokers ?? [], ms = Math.max(FRESH_MS, 200 * brokers.length);
 	const reports = new Map(brokers.map(b => [b.broker_id, want('probe ' + b.broker_id, () => probe(b), ms)]));
@@ -80,4 +109,5 @@ beforeView(({ health, node }) => {
 	if (entry !== node)
 		markMetadata(reports.get(entry));
 	ask.route(entry, new Map([...states].filter(([, s]) => s.down).map(([id, s]) => [id, s.text])));
+	observeAll(health, theCluster());
 });

@@ -19,7 +19,7 @@ struct page_command {
 struct page_subprocess_state {
 	struct rk_str out, err; /* so far; valid until release */
 	bool ended;
-	int64_t ended_ago_ms, took_ms;
+	int64_t began_ago_ms, ended_ago_ms;
 	int exit_status;     /* if it ended without a failure */
 	const char *failure; /* why it did not start or exit, as a predicate ("timed out after 60 s"); or NULL */
 };

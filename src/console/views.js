@@ -9,7 +9,7 @@ import { SELDOM_MS, brokerLink, cache, failed, needs, partsOf, slower, tabs, the
 	topicTabs, view, want } from './frame.js';
 import { mirrorMarks } from './mirrors.js';
 import { groupActions } from './reset.js';
-import { address, button, bytes, card, configValue, count, empty, h, known, link, matching, paged, pagedTable, rate,
+import { address, button, bytes, card, configValue, count, empty, h, inUnits, known, link, matching, paged, pagedTable, rate,
 	search, table, tag, tiles } from './show.js';
 import { tieringTiles } from './tiering.js';
 import { endpoint, interBroker, stateOf, stateTag } from './status.js';
@@ -123,6 +123,7 @@ function configsCard(kind, name, broker) {
 	return card('configs', 'Configs', search('Find a config'), failed(key) || pagedTable([
 		['Name', k => h('code', { title: k.documentation ?? undefined }, k.name), 'line'],
 		['Value', k => k.is_sensitive ? tag('hidden') : k.value === null ? h('span.dim', 'null') : configValue(k)],
+		['Meaning', k => h('span.dim', inUnits(k)), 'line'],
 		['Source', k => set(k) ? tag(SOURCES[k.config_source], 'good') : h('span.dim', 'default'), 'line'],
 	], all && matching(all).toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)), 'No matching configs.'));
 }
@@ -175,9 +176,9 @@ function partitionsCard(t) {
 
 function readersCard(c, name) {
 	const all = theGroups(c)?.list, m = all && want('lagging', () => ask.lagging(all), slower(10 * all.length));
-	const its = g => g.parts?.filter(p => p.topic === name && p.offset >= 0) ?? [];
+	const its = g => g.parts?.filter(p => p.topic === name) ?? [];
 	return card('readers', 'Groups that consume this topic', null, pagedTable([['Group', g => link('group', g.name)], ['Type', kind], ['State', state],
-		['Lag in this topic', g => count(sum(its(g), p => p.lag)), 'n']], m?.list.filter(g => its(g).length), 'No group has committed offsets for this topic.'));
+		['Lag in this topic', g => lagText(ask.lagOf(its(g))), 'n']], m?.list.filter(g => its(g).length), 'No group consumes this topic.'));
 }
 
 function topicView(where) {
@@ -198,6 +199,8 @@ function topicView(where) {
 // --- groups
 
 const kind = g => g.type + (g.type === 'classic' && g.protocol && g.protocol !== 'consumer' ? `, ${g.protocol}` : '');
+const lagText = g => !known(g?.lag + g?.unread) ? count() : g.unread > 0 ? `${count(g.lag)} to ${count(g.lag + g.unread)}` : count(g.lag);
+const mostLag = g => g?.lag + g?.unread;
 const state = g => tag(g.state, g.state === 'Stable' ? 'good' : g.state === 'Empty' ? 'dim' : 'warn');
 
 function groupsView({ sort }) {
@@ -209,7 +212,8 @@ function groupsView({ sort }) {
 	const columns = [
 		['Group', g => link('group', g.name), '', g => g.name], ['Type', kind, 'line', kind], ['State', state, '', g => g.state],
 		['Topics', g => [read(g).slice(0, 3).map((t, i) => [i > 0 && ', ', link('topic', t)]), read(g).length > 3 && ` and ${read(g).length - 3} more`]],
-		number('Members', g => g?.members?.length, count), number('Messages/s', g => g?.pace?.rate, rate), number('Lag', g => g?.lag, count),
+		number('Members', g => g?.members?.length, count), number('Messages/s', g => g?.pace?.rate, rate),
+		['Lag', g => lagText(of(g)), 'n', g => mostLag(of(g))],
 	];
 	const listed = all && matching(all).toSorted((a, b) => a.name < b.name ? -1 : 1), [rows, foot] = paged(columns, listed);
 	if (m === undefined && rows?.length)
@@ -225,7 +229,8 @@ function groupView({ name = '', tab }) {
 	if (!g)
 		return [h('h1', name), empty(!all || listed ? 'Loading…' : groups.troubles.length > 0 ? 'The group was not found, but its coordinator may be unavailable.'
 			: 'The group does not exist, or you are not authorized to view it.')];
-	const offsets = () => card('offsets', 'Offsets', null, pagedTable([
+	const offsets = () => card('offsets', 'Offsets', g.unread > 0 && h('span.dim',
+		`Partitions without an offset hold ${count(g.unread)} messages, which the group may still have to read.`), pagedTable([
 		['Topic', p => link('topic', p.topic), '', p => p.topic], ['Partition', p => p.index, 'n', p => p.index], ['Client ID', p => p.clients.join(', ') || '–'],
 		[g.type === 'share' ? 'Start offset' : 'Committed offset', p => p.offset < 0 ? '–' : h('a',
 			{ href: address({ view: 'topic', name: p.topic, tab: 'messages', partition: p.index, from: p.offset }) }, count(p.offset)), 'n'],
@@ -236,10 +241,10 @@ function groupView({ name = '', tab }) {
 		['Member', m => h('code', m.instance_id ?? m.group_instance_id ?? m.member_id)],
 		['Assignment', m => m.has.map(t => h('div', link('topic', t.topic_name), ' ', t.partitions.toSorted((a, b) => a - b).join(', ')))],
 	], g.members ?? [], 'The group has no members.'));
-	const trends = [['lag', 'Lag', samples('lag ' + name, g, g.lag), count],
+	const trends = [['lag', g.unread > 0 ? 'Lag, at most' : 'Lag', samples('lag ' + name, g, mostLag(g)), count],
 		['throughput', 'Messages consumed per second', samples('consumed ' + name, g, g.pace?.rate), rate]];
 	return [heading(h('h1', name, h('small', kind(g), g.assignor && `, assignor ${g.assignor}`), state(g)), groupActions(g)),
-		tiles(['Lag', count(g.lag)], ['Messages/s', rate(g.pace?.rate), { mood: 'current' }], ['Members', count(g.members?.length)],
+		tiles(['Lag', lagText(g)], ['Messages/s', rate(g.pace?.rate), { mood: 'current' }], ['Members', count(g.members?.length)],
 			['Coordinator', brokerLink(g.broker)]),
 		tabs('offsets', 'members', 'configs'),
 		tab === 'members' ? members() : tab === 'configs' ? configsCard(ask.GROUP, name, g.broker) : [charts(...trends), offsets()]];

@@ -66,7 +66,7 @@ search(const char *json)
 	static struct page_filter filter;
 	const char *why;
 
-	ck_assert_pstr_eq(page_filter_read(&filter, rk_json_read(rk_str_of(json), &arena, &why)), NULL);
+	ck_assert_pstr_eq(page_filter_read(&filter, rk_json_read(rk_str_of(json), &arena, &why), NULL), NULL);
 	scan.filter = &filter;
 }
 
@@ -161,6 +161,45 @@ START_TEST(a_search_step_decompresses_a_bounded_amount)
 END_TEST
 
 static void
+add_transactional(int64_t offset, int64_t producer, int16_t attr)
+{
+	struct kp_build b;
+
+	kp_build_start(&b, &arena, offset, KP_ATTR_TXN | attr, 1000);
+	kp_build_add(&b, 1000, rk_lit("\0\0\0\0"), rk_lit("v"));
+	struct rk_str s = kp_build_end(&b, 0, producer, 0, 0);
+	rk_out_mem(&fetched, s.at, (uint32_t)s.len);
+}
+
+/* The first letter of each record's outcome, or a dash. */
+static const char *
+outcomes(void)
+{
+	static char text[20];
+	char *to = text;
+
+	for (const struct rk_json *r = rk_json_get(shown(0, 19, 0), "records")->first; r != NULL; r = r->next)
+		*to++ = rk_json_text(r, "transaction").len > 0 ? rk_json_text(r, "transaction").at[0] : '-';
+	*to = '\0';
+	return text;
+}
+
+/* Producer 7 commits, aborts, commits and aborts. Meanwhile 8 commits, and 9 aborts what it began earlier. */
+START_TEST(a_record_has_the_outcome_of_its_transaction)
+{
+	static const int producers[] = { 7, 9, -7, 7, 8, 7, -7, 7, -9, -7, 9, 7, -8 }; /* negative: a marker */
+	struct page_aborted aborted[] = { { 7, 111, false }, { 9, 50, false }, { 7, 103, false } };
+
+	for (uint32_t i = 0; i < rk_countof(producers); i++)
+		add_transactional(100 + i, abs(producers[i]), producers[i] < 0 ? KP_ATTR_CONTROL : 0);
+	add(113, KP_NONE, 1, 3);
+	ck_assert_str_eq(outcomes(), "pp-ppp-p--pp--");
+	scan = (struct page_scan){ .end = INT64_MAX, .read_committed = true, .aborted = aborted, .aborted_count = 3 };
+	ck_assert_str_eq(outcomes(), "ca-aca-c--ca--");
+}
+END_TEST
+
+static void
 before(void)
 {
 	scan = (struct page_scan){ .end = INT64_MAX };
@@ -180,7 +219,7 @@ main(void)
 	const TTest *all[] = { records_of_every_codec_come_from_an_offset_on, half_a_batch_at_the_end_is_no_trouble,
 		a_damaged_batch_is_said_and_passed, a_bomb_is_not_opened, long_values_are_cut_and_an_answer_has_an_end,
 		a_range_ends_inside_a_batch_or_a_gap, a_search_returns_matches_and_continues_after_the_last,
-		a_search_step_decompresses_a_bounded_amount };
+		a_search_step_decompresses_a_bounded_amount, a_record_has_the_outcome_of_its_transaction };
 
 	return claims("page_records", all, rk_countof(all), before, after);
 }

@@ -1,6 +1,7 @@
 /* f_page.c - any bytes as a question of the page's: what is taken can be written, in every version that it may go in.
  * Any bytes as fetched batches: what comes of them is JSON, and goes on behind where it began.
- * Any bytes as a search filter, a zero and a value: the filter finds its text exactly where a naive search does. */
+ * Any bytes as a search filter, a zero and a value: the filter finds its text wherever a naive search does, and
+ * nowhere else if both are only ASCII without white space and escapes. */
 #include "protocol/batch.h"
 #include "protocol/gen/keys.h"
 #include "src/node/request/visit.h"
@@ -48,6 +49,23 @@ occurs(struct rk_str pattern, struct rk_str text, bool match_case)
 	return false;
 }
 
+static bool
+is_plain(struct rk_str s)
+{
+	for (int32_t i = 0; i < s.len; i++)
+		if ((uint8_t)s.at[i] >= 0x80 || rk_char_in(s.at[i], " \t\r\n\\"))
+			return false;
+	return true;
+}
+
+static const struct page_cases *
+cases(void)
+{
+	static const struct page_cases *table;
+
+	return table != NULL ? table : (table = page_cases_new());
+}
+
 static void
 search(struct rk_str input, struct rk_arena *a)
 {
@@ -56,13 +74,19 @@ search(struct rk_str input, struct rk_arena *a)
 	struct rk_str value = { input.at + json.len, input.len - json.len };
 	const struct rk_json *j = rk_json_read(json, a, &why), *flag = rk_json_get(j, "match_case");
 	struct page_filter filter;
+	struct page_span at;
 
-	if (page_filter_read(&filter, j) != NULL)
+	if (page_filter_read(&filter, j, cases()) != NULL)
 		return;
-	bool found = page_filter_matches(&filter, &(struct kp_record){ .key = value, .value = value }, false);
+	if (page_pattern_find(&filter.key, value, &at))
+		rk_assert(0 <= at.start && at.start <= at.end && at.end <= value.len);
+	bool found = page_pattern_find(&filter.text, value, &at);
 	struct rk_str text = rk_json_text(j, "text");
-	if (text.len >= 0 && j->count == 1u + (flag != NULL))
-		rk_assert(found == occurs(text, value, flag != NULL && flag->kind == RK_JSON_TRUE));
+	if (text.len < 0)
+		return;
+	bool expected = occurs(text, value, flag != NULL && flag->kind == RK_JSON_TRUE);
+	rk_assert(found == expected || (found && !(is_plain(text) && is_plain(value))));
+	rk_assert(!found || (0 <= at.start && at.start <= at.end && at.end <= value.len));
 }
 
 static void
@@ -74,13 +98,14 @@ batches(const uint8_t *p, size_t n, struct rk_arena *a)
 	int64_t next;
 	struct page_filter filter;
 
-	rk_assert(page_filter_read(&filter, rk_json_read(rk_lit("{\"text\":\"topic\",\"header_name\":\"H\"}"), a, &why))
-	    == NULL);
+	rk_assert(page_filter_read(&filter, rk_json_read(rk_lit("{\"text\":\"topic\",\"header_name\":\"H\"}"), a, &why),
+	    cases()) == NULL);
 	if (n >= KP_BATCH_HEAD) /* else its checksum would hide the rest */
 		kp_batch_seal(copy, n);
 	for (int round = 0; round < 3; round++) {
+		struct page_aborted aborted[] = { { 1, 3, false }, { -1, 0, false } };
 		const struct page_scan scan = { 1, round < 2 ? INT64_MAX : 7, 5, round < 2 ? NULL : &filter, NULL, NULL,
-			RK_STR_NULL };
+			RK_STR_NULL, true, aborted, rk_countof(aborted) };
 		rk_out_init(&o, a);
 		struct rk_json_writer w = { .out = &o };
 		rk_json_object(&w, NULL);
@@ -111,7 +136,8 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 size_t
 fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 {
-	static const char *const asked[] = { "{}", "{\"topics\":null}", "{\"groups\":[\"a\",\"\"]}", "{\"group_ids\":[\"a\"]}",
+	static const char *const asked[] = { "{}", "{\"name\":\"\\u00fc\\n\\\\ü \\ud83d\\ude00\"}",
+		"{\"topics\":null}", "{\"groups\":[\"a\",\"\"]}", "{\"group_ids\":[\"a\"]}",
 		"{\"topics\":[{\"topic\":\"t\",\"partitions\":[{\"partition\":0,\"fetch_offset\":7}]}],\"cluster_id\":null}",
 		"{\"topics\":[{\"name\":\"t\"}],\"cursor\":{\"topic_name\":\"t\",\"partition_index\":1}}", "{\"cursor\":null}",
 		"{\"groups\":[{\"group_id\":\"g\",\"topics\":null}]}", "{\"include_fenced_brokers\":true,\"endpoint_type\":1}",
@@ -126,7 +152,8 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	to[0] = (uint8_t)fuzz_draw(&seed);
 	if (to[0] >= SEARCH) {
 		static const char *const filters[] = { "{\"text\":\"TOPIC\"}", "{\"text\":\"[{\",\"match_case\":true}",
-			"{\"key\":\"g\",\"whole_key\":true,\"since\":0,\"until\":9}", "{\"header_text\":\"\"}" };
+			"{\"key\":\"g\",\"whole_key\":true,\"since\":0,\"until\":9}", "{\"header_text\":\"\"}",
+			"{\"text\":\"Ü \\\\\"}", "{\"text\":\"7b 22\"}" };
 		s = rk_arena_print(&a, "%s%c%s", filters[fuzz_draw(&seed) % rk_countof(filters)], 0, s.at);
 	} else if (to[0] >= 128) {
 		kp_build_start(&b, &a, 0, (int16_t)(fuzz_draw(&seed) % KP_CODECS), 1000);

@@ -263,12 +263,13 @@ static struct page_subprocess_state
 subprocess_state(const struct page_subprocess *s)
 {
 	struct page_subprocess_state state = { .ended = atomic_load(&s->ended) }; /* first, so the output is whole */
+	int64_t now_ms = host_clock_ms();
 
 	state.out = (struct rk_str){ s->stream[0].bytes, atomic_load(&s->stream[0].len) };
 	state.err = (struct rk_str){ s->stream[1].bytes, atomic_load(&s->stream[1].len) };
+	state.began_ago_ms = now_ms - s->began_ms;
 	if (state.ended) {
-		state.ended_ago_ms = host_clock_ms() - s->ended_ms;
-		state.took_ms = s->ended_ms - s->began_ms;
+		state.ended_ago_ms = now_ms - s->ended_ms;
 		state.exit_status = s->exit_status;
 		state.failure = s->failure[0] != '\0' ? s->failure : NULL;
 	}

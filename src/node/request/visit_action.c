@@ -1,6 +1,7 @@
 /* visit_action.c - the requests that a web console user may make to change something. See visit.h.
  *
  * Both the console's node and the broker check a request here, so neither has to trust the other's limits. */
+#include "protocol/gen/create_partitions.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/incremental_alter_configs.h"
@@ -15,6 +16,7 @@ enum { TOPIC_RESOURCE = 2 };
 const struct node_visit_api node_visit_actions[] = {
 	{ KP_CREATE_TOPICS, 7, 7 }, { KP_DELETE_TOPICS, 5, 5 }, { KP_INCREMENTAL_ALTER_CONFIGS, 1, 1 },
 	{ KP_PRODUCE, 9, 9 }, { KP_OFFSET_COMMIT, 8, 8 }, { KP_ALTER_SHARE_GROUP_OFFSETS, 0, 0 },
+	{ KP_CREATE_PARTITIONS, 3, 3 },
 };
 const uint32_t node_visit_actions_count = rk_countof(node_visit_actions);
 
@@ -48,6 +50,7 @@ node_visit_action_check(int16_t key, const void *req)
 
 	switch (key) {
 	case KP_CREATE_TOPICS: return ((const struct kp_create_topics_req *)req)->topics.len == 1 ? NULL : one_topic;
+	case KP_CREATE_PARTITIONS: return ((const struct kp_create_partitions_req *)req)->topics.len == 1 ? NULL : one_topic;
 	case KP_DELETE_TOPICS: return ((const struct kp_delete_topics_req *)req)->topic_names.len == 1 ? NULL : one_topic;
 	case KP_INCREMENTAL_ALTER_CONFIGS: return check_configs(req);
 	case KP_PRODUCE: return check_produce(req);

@@ -23,13 +23,13 @@ def until(look, seconds=120):
 
 
 class Browser:
-    def __init__(self, folder, port=9515):
+    def __init__(self, folder, port=9515, verify=False):
         self.at = f"http://127.0.0.1:{port}"
         self.driver = subprocess.Popen(["chromedriver", f"--port={port}"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         flags = FLAGS + [f"--user-data-dir={folder}/browser"] + ["--no-sandbox"] * (os.geteuid() == 0)
         until(self.driver_is_there)
         self.at += "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": {
-            "acceptInsecureCerts": True, "goog:loggingPrefs": {"browser": "ALL"},
+            "acceptInsecureCerts": not verify, "goog:loggingPrefs": {"browser": "ALL"},
             "goog:chromeOptions": {"binary": shutil.which("chromium"), "args": flags}}}})["sessionId"]
 
     def driver_is_there(self):
@@ -73,6 +73,16 @@ class Browser:
     def click(self, css):
         self._do("css selector", css, "click", {})
 
+    def double_click(self, css, between):
+        """The second click comes when between() is true, as if the response were faster than the hand."""
+        for count in 1, 2:
+            x, y = self.run("const e = document.querySelector(arguments[0]); e.scrollIntoView({ block: 'nearest' }); "
+                            "const r = e.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]", css)
+            for kind in "mousePressed", "mouseReleased":
+                self.call("/goog/cdp/execute", {"cmd": "Input.dispatchMouseEvent", "params": {
+                    "type": kind, "x": x, "y": y, "button": "left", "clickCount": count}})
+            assert count == 2 or until(between), self.text()
+
     def follow(self, words):
         self._do("link text", words, "click", {})
 
@@ -94,8 +104,11 @@ class Browser:
         """Of scripts and of the content policy, since the last call; not of requests that were refused."""
         return [x["message"] for x in self.call("/se/log", {"type": "browser"}) if x["level"] == "SEVERE" and x["source"] != "network"]
 
+    def emulate(self, what, **params):
+        self.call("/goog/cdp/execute", {"cmd": "Emulation.set" + what, "params": params})
+
     def scheme(self, name):
-        self.call("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": {"features": [{"name": "prefers-color-scheme", "value": name}]}})
+        self.emulate("EmulatedMedia", features=[{"name": "prefers-color-scheme", "value": name}])
 
     def shot(self, name):
         if os.environ.get("PAGE_SHOTS"):

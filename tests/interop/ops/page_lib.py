@@ -52,6 +52,30 @@ def tiles(*labels):
     return lambda: [b.tiles()[x] for x in labels]
 
 
+def fill(**values):
+    for name, value in values.items():
+        css = f"dialog [name={name}]"
+        if until(lambda: b.run("return document.querySelector(arguments[0])?.tagName", css)) == "SELECT":
+            b.click(f"{css} [value='{value}']")
+        else:
+            b.run("document.querySelector(arguments[0]).value = ''", css)
+            b.type(css, value)
+
+
+def submit(button, shot=None, **values):
+    b.run("document.querySelector('dialog')?.close()")
+    until(lambda: not b.text("dialog"))
+    b.click(button)
+    fill(**values)
+    if shot:
+        b.shot(shot)
+    b.click("#confirm")
+
+
+def fails(what, words):
+    shows(what, lambda: b.text("dialog .result .trouble"), lambda text: words in text)
+
+
 def http_ask(path, body=None, host="127.0.0.1", port=PAGE, tls=None, source=None, **headers):
     """(status, body)"""
     how = {"timeout": 60, "source_address": (source, 0) if source else None}
@@ -94,6 +118,17 @@ def produce(at, topic, records, **settings):
     for one in records:
         p.produce(topic, **{"partition": 0, **one})
     assert p.flush(90) == 0
+
+
+def transactions(at, topic, *ends, **settings):
+    """One transaction in partition 0 for each "commit" or "abort". Its one message is that word and its number."""
+    p = Producer({"bootstrap.servers": at, "transactional.id": topic, **settings})
+    p.init_transactions(90)
+    for i, end in enumerate(ends):
+        p.begin_transaction()
+        p.produce(topic, f"{end} {i}", partition=0)
+        assert p.flush(90) == 0
+        getattr(p, end + "_transaction")(90)
 
 
 def commit(at, group, topic, offsets, **settings):

@@ -95,7 +95,7 @@ def messages(at, page):
     shows("markup is shown as it is", lambda: cells("messages", "Key", "Value", "Headers")()[5], [MARKUP, MARKUP, f"{MARKUP}={MARKUP}"])
     shows("bytes as hex, null as null", lambda: cells("messages", "Key", "Value")()[6:8], [["null", "hex00 ff 10 62 69 6e 61 72 79"], ["gone", "null"]])
     shows("transactions' ends are named", lambda: [x["Value"] for x in b.rows("messages")[9:]],
-          ["in a transaction", "commit marker", "in a transaction", "abort marker"])
+          ["in a transaction", "commit marker", "abortedin a transaction", "abort marker"])
     for row in 7, 6:
         b.click(f"#messages tbody tr:nth-child({row}) button")
     shows("a click opens a message", lambda: b.text("#messages"), lambda t: "...binary" in t and "Value, 63 bytes" in t)
@@ -127,7 +127,7 @@ def messages(at, page):
     b.go(page + "#topic?name=orders&tab=messages&at=2024-05-01T12:01:00Z")
     shows("from a time", offsets, list(range(60, 110)))
     b.click("#messages option[value='1']")
-    shows("another partition", offsets, list(range(29, -1, -1)))
+    shows("another partition, from the same time", offsets, list(range(30)))
     b.go(page + "#topic?name=orders&tab=messages&from=99999")
     shows("behind the end there are none", lambda: b.text("#messages .empty") + b.text("#troubles"), "No messages here yet.")
     with Conn(9092) as c:

@@ -12,8 +12,8 @@ import confluent_kafka
 from browser import until
 from cluster import ROOKERY, sh
 from current import check
-from page_lib import (MARKUP, PAGE, Again, Consumer, Producer, ask, b, cells, commit, ends_well, http_ask, log_in, produce,
-                      protected_nodes, ready, session, shows, single, tiles, topic_names)
+from page_lib import (MARKUP, PAGE, Again, Consumer, Producer, ask, b, cells, commit, ends_well, fails, fill, http_ask, log_in,
+                      produce, protected_nodes, ready, session, shows, single, submit, tiles, topic_names)
 from raw import Closed, Conn, string
 
 URL = f"http://127.0.0.1:{PAGE}/"
@@ -31,6 +31,7 @@ def config_change(kind, name, key="retention.ms"):
 
 ACTIONS = {
     "CreateTopics": creation("made"),
+    "CreatePartitions": {"topics": [{"name": "orders", "count": 2, "assignments": None}]},
     "DeleteTopics": {"topic_names": ["orders"]},
     "IncrementalAlterConfigs": config_change(2, "orders"),
     "Produce": {"topic": "orders", "partition": 0, "value": "x"},
@@ -113,7 +114,7 @@ def narrow_guards():
             ("IncrementalAlterConfigs", config_change(4, "", "log.retention.ms"), "exactly one topic"),
             ("IncrementalAlterConfigs", config_change(8, "1"), "exactly one topic"),
             ("DeleteTopics", {"topic_names": ["orders", "other"]}, "exactly one topic"),
-            ("CreateTopics", {}, "exactly one topic"),
+            ("CreateTopics", {}, "exactly one topic"), ("CreatePartitions", {}, "exactly one topic"),
             ("OffsetCommit", {"group_id": "g", "member_id": "m"}, "must not name a member"),
             ("Produce", {**message, "partition": -1}, "partition"), ("Produce", {**message, "key": 1}, "strings or"),
             ("Produce", {**message, "headers": [{"key": "h"}] * 65}, "at most 64"), ("Produce", None, "topic")]:
@@ -177,30 +178,6 @@ def share_group_reset():
 
 # --- in the browser, as users with and without the rights
 
-def fill(**values):
-    for name, value in values.items():
-        css = f"dialog [name={name}]"
-        if until(lambda: b.run("return document.querySelector(arguments[0])?.tagName", css)) == "SELECT":
-            b.click(f"{css} [value='{value}']")
-        else:
-            b.run("document.querySelector(arguments[0]).value = ''", css)
-            b.type(css, value)
-
-
-def submit(button, shot=None, **values):
-    b.run("document.querySelector('dialog')?.close()")
-    until(lambda: not b.text("dialog"))
-    b.click(button)
-    fill(**values)
-    if shot:
-        b.shot(shot)
-    b.click("#confirm")
-
-
-def fails(what, words):
-    shows(what, lambda: b.text("dialog .result .trouble"), lambda text: words in text)
-
-
 def no_markup():
     check("no name became an element",
             b.run("return !window.hit && !document.querySelector(':is(main, dialog) :is(img, script)')"))
@@ -248,7 +225,7 @@ def topic_actions(nodes, way):
            configs="retention.ms=3600000\ncleanup.policy=delete")
     shows("a created topic opens", lambda: (b.text("h1")[:8], tiles("Partitions")()), ("shop-new", ["5"]))
     check("its creation is audited as the user's", audited(nodes, "User:bob from 127.0.0.1", "shop-new", "done"))
-    submit("#configure", configs="retention.ms=" + MARKUP)
+    submit("#configure", configs="compression.type=" + MARKUP)
     fails("an invalid config is refused with the reason", "INVALID_CONFIG")
     no_markup()
     submit("#configure", "configure-topic", configs="retention.ms=7200000\nsegment.bytes=20000000")

@@ -3,13 +3,16 @@ import base64
 import glob
 import json
 import os
+import re
 import signal
 import subprocess
+import time
 
 from browser import until
 from cluster import ROOKERY, sh
 from current import check
-from page_lib import MARKUP, PAGE, ask, b, ends_well, log_in, protected_nodes, ready, session, shows, single
+from page_lib import MARKUP, PAGE, ask, b, ends_well, log_in, open_cluster, protected_nodes, ready, session, shows, single
+from waiting import TIMING
 
 NO_QUORUM = "The metadata quorum has no leader"
 
@@ -74,7 +77,7 @@ def test_doctor(console):
     line = base64.b64encode(b'{"type":"finding","check":"c","text":%s,"steps":[]}\n' % json.dumps(MARKUP).encode()).decode()
     b.run("""const real = fetch, stdout = arguments[0];
              window.fetch = (url, how) => !url.endsWith('doctor') ? real(url, how)
-                 : Promise.resolve(Response.json({ state: 'ended', stdout, stderr: '', age_ms: 0, exit_status: 1 }));
+                 : Promise.resolve(Response.json({ state: 'ended', stdout, stderr: '', age_ms: 0, began_ago_ms: 0, exit_status: 1 }));
              window.restore = () => window.fetch = real""", line)
     shows("markup in a finding stays text", lambda: (findings(), b.run("return !!window.hit")), ([MARKUP], False))
     b.run("restore()")
@@ -104,6 +107,40 @@ def test_doctor(console):
     log_in("admin", password)
     shows("a node that starts without a quorum names it too", lambda: findings()[0], lambda t: NO_QUORUM in t)
     ends_well(nodes[0])
+
+
+def test_findings_follow_the_banner(console):
+    """The voters are 1, 2 and 4, and the brokers 1, 2 and 3."""
+    def seen():
+        return b.run("return ['#problems', '#open-findings'].map(x => document.querySelector(x)?.innerText ?? '')")
+
+    def changes(what, banner, allowed, wanted):
+        """From the moment that the banner changes, no finding may contradict it."""
+        assert until(lambda: banner(seen()[0])), seen()
+        began, wrong = time.monotonic(), []
+        shows(what, lambda: seen()[1], lambda t: (allowed(t) or wrong.append(t), wanted(t))[1])
+        took = time.monotonic() - began
+        check("and never contradict it", not wrong and (took < 20 or not TIMING), f"{took:.0f} s {wrong[:1]}")
+
+    def blames(node):
+        return lambda text: re.search(rf"(?i)(broker|voter|controller|node) {node}\b[^.]* (fenced|stopped fetching|not respond|is down)", text)
+    c = open_cluster("follow", ["rookery"] * 4, {3: "broker", 4: "controller"})
+    try:
+        b.go(f"http://127.0.0.1:{PAGE}/")
+        shows("a healthy cluster", seen, lambda x: not x[0] and x[1].endswith("None."))
+        c[3].term()
+        changes("the findings name a stopped broker", lambda t: "Broker 3" in t, lambda t: "None." not in t, blames(3))
+        b.shot("findings-stopped")
+        c[3].start()
+        changes("they drop it when the banner does", lambda t: not t, lambda t: not blames(3)(t), lambda t: "Checking" not in t)
+        b.shot("findings-started")
+        c[4].term()
+        shows("they name a stopped controller", lambda: seen()[1], blames(4))
+        c[4].start()
+        shows("and drop it", lambda: seen()[1], lambda t: "Checking" not in t and not blames(4)(t))
+        ends_well()
+    finally:
+        c.close()
 
 
 def test_doctor_confined(console):

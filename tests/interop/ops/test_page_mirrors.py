@@ -4,12 +4,29 @@ import os
 from cluster import ROOKERY, sh
 from current import check
 from mirror_source import Source
-from page_lib import MARKUP, PAGE, ask, b, cells, ends_well, log_in, protected_nodes, session, shows, tiles
+from page_lib import MARKUP, PAGE, ask, b, cells, ends_well, fails, log_in, protected_nodes, session, shows, submit, tiles, transactions
+
+
+def mirrored_messages(source, home):
+    source.create("ledger")
+    transactions(f"127.0.0.1:{source.port}", "ledger", "abort", "commit")
+    source.mirror("east", "--start", "--topics", "ledger")
+    b.go(home + "#topic?name=east.ledger&tab=messages&from=0")
+    shows("a mirror topic's messages have their outcomes", cells("messages", "Value"), [["abortedabort 0"], ["abort marker"], ["commit 1"], ["commit marker"]])
+    b.type("#search [name=text]", "COMMIT\n")
+    shows("and can be searched", lambda: (cells("messages", "Value")(), b.text("#progress b")), ([["commit 1"]], "Finished."))
+    submit("#produce", value="x")
+    fails("the topic takes no message", "mirror")
+    submit("#add-partitions", partitions="2")
+    fails("and no partition", "mirror")
+    b.shot("mirror-messages")
+    source.mirror("east", "--stop", "--topics", "ledger")
+    b.go(home + "#mirror?name=east")
 
 
 def test_mirrors(console):
     """Three secured brokers mirror one node."""
-    nodes, admin = protected_nodes("mirrors", 3, "rookery.page.listener=CLIENTS")
+    nodes, admin = protected_nodes("mirrors", 3, "rookery.page.listener=CLIENTS", "rookery.page.actions=true")
     with open(admin[-1]) as f:
         password = f.read().split('password="')[1].split('"')[0]
     sh(ROOKERY, "configs", *admin, "--alter", "--user", "alice", "--add-config", "SCRAM-SHA-512=[password=hers]")
@@ -20,6 +37,10 @@ def test_mirrors(console):
     log_in("admin", password)
     shows("there are no mirrors at first", lambda: b.text("#mirrors"), lambda t: "has no mirrors" in t)
     source = Source(f"{os.getcwd()}/mirror-source", *admin)
+    source.stop()
+    with open(source.properties, "a") as f:
+        f.write("".join(f"\ntransaction.state.log.{key}=1" for key in ("replication.factor", "min.isr", "num.partitions")))
+    assert source.start(), source.words()
     source.create("orders", 3), source.create("payments"), source.write("orders", 7, partition=1)
     source.add_mirror("east", "orders,payments", "topic.prefix=east.", f"groups.exclude={MARKUP}", "ssl.key.password=never-shown")
     shows("a mirror has the partitions of all brokers", cells("mirrors", "Mirror", "Source", "State", "Partitions", "Lag", "Sync problems"),
@@ -43,10 +64,11 @@ def test_mirrors(console):
     b.follow("east.orders")
     b.click("h1 .mirror")
     shows("the mark leads to the topic's partitions", cells("partitions", "Source offset", "High watermark"), [["0", "0"], ["7", "7"], ["0", "0"]])
+    mirrored_messages(source, home)
     source.kill()
     b.follow("Sync")
     shows("a lost source is a sync problem", lambda: b.text("#sync"), lambda t: "127.0.0.1:9592" in t)
-    shows("its partitions retry", lambda: b.text("h1"), lambda t: "3 retrying" in t and "1 stopped" in t)
+    shows("its partitions retry", lambda: b.text("h1"), lambda t: "3 retrying" in t and "2 stopped" in t)
     shows("and fall behind", tiles("Time behind"), lambda t: int(t[0].split()[0]) > 0)
     b.shot("mirror-sync")
     b.go(home + "#mirror?name=none")
@@ -58,7 +80,7 @@ def test_mirrors(console):
     got = ask("DescribeMirrors", {"request": {}}, session("alice", "hers"))[1]
     check("the broker refuses the request without it", got["error_code"] == 31 and not got["mirrors"])
     b.follow("Topics")
-    shows("topics are then listed without marks or errors", lambda: (b.rows("topics")[0]["Topic"], b.text("#troubles")), ("east.orders", ""))
+    shows("topics are then listed without marks or errors", lambda: (b.rows("topics")[0]["Topic"], b.text("#troubles")), ("east.ledger", ""))
     ends_well(nodes[0])
     for node in nodes:
         node.kill()

@@ -5,7 +5,8 @@ from pathlib import Path
 
 from cluster import ROOKERY, sh
 from current import check
-from page_lib import PAGE, ask, b, cells, ends_well, log_in, protected_nodes, session, shows, tiles
+from page_lib import PAGE, ask, b, cells, ends_well, log_in, produce, protected_nodes, ready, session, shows, single, submit, tiles, transactions
+from raw import Conn
 from tiered_site import TIERED, settings
 
 
@@ -47,3 +48,30 @@ def test_tiering(console):
     ends_well(nodes[0])
     for node in nodes:
         node.kill()
+
+
+def test_tiered_messages(console):
+    """One node, whose first segments are only in the store."""
+    n = single("tiered", "\n".join(["rookery.page.listener=PLAINTEXT", "rookery.page.actions=true", *settings(Path("store").absolute()),
+                                    "rlmm.config.remote.log.metadata.topic.replication.factor=1"]))
+    assert n.start() and ready(), n.words()
+    with Conn(n.port) as c:
+        assert c.create("events", 1, [(k, str(v)) for k, v in TIERED.items()]) == 0
+    transactions("127.0.0.1:9092", "events", "abort", "commit")
+    produce("127.0.0.1:9092", "events", [{"value": f"Größe {i} ".ljust(800, ".")} for i in range(12)], **{"batch.num.messages": 1})
+    home = f"http://127.0.0.1:{PAGE}/"
+    b.go(home + "#tiering?name=events")
+    shows("the first messages leave the disk", cells("partitions", "Log start", "Local start"), lambda x: x[0][0] == "0" and int(x[0][1]) > 10)
+    assert n.stop() == 0 and n.start() and ready()  # nothing of the store is cached now
+    b.go(home + "#topic?name=events&tab=messages&text=GRÖẞE+1")
+    shows("a search covers the store and the disk", lambda: (cells("messages", "Offset")(), b.text("#progress b")), ([["15"], ["14"], ["5"]], "Finished."))
+    b.go(home + "#topic?name=events&tab=messages&from=0")
+    shows("all messages are listed, with their outcomes", lambda: [row["Value"][:14] for row in b.rows("messages")],
+          lambda x: len(x) == 16 and x[:3] == ["abortedabort 0", "abort marker", "commit 1"])
+    b.shot("tiered-messages")
+    own = "".join(f"{k}={v}\n" for k, v in TIERED.items())
+    submit("#configure", configs=own + "retention.ms=1ms")
+    shows("a shorter retention counts the messages in the store", lambda: b.text("#deletions"), lambda t: "16 of 16 messages" in t)
+    submit("#configure", configs="remote.storage.enable=false\nremote.log.delete.on.disable=true")
+    shows("the end of tiering needs a confirmation", lambda: b.text("#deletions"), lambda t: "only in remote storage will be deleted" in t)
+    ends_well(n)
