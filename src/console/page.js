@@ -4,6 +4,7 @@ import './doctor.js';
 import { start } from './frame.js';
 import './messages.js';
 import './mirrors.js';
+import './moves.js';
 import './tenants.js';
 import './tiering.js';
 import './views.js';

@@ -34,6 +34,7 @@ const struct node_visit_api node_visit_apis[] = {
 	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1 }, { KP_DESCRIBE_ACLS, 2, 3 }, { KP_DESCRIBE_CLIENT_QUOTAS, 1, 1 },
 	{ KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0 }, { KP_DESCRIBE_MIRRORS, 0, 0 }, { KP_SYNC_MIRROR, 0, 0 },
 	{ KP_DESCRIBE_TIERING, 0, 0 }, { KP_DESCRIBE_TENANTS, 0, 0 }, { KP_DESCRIBE_PROBLEMS, 0, 0 },
+	{ KP_DESCRIBE_MOVES, 0, 0 },
 };
 const uint32_t node_visit_apis_count = rk_countof(node_visit_apis);
 

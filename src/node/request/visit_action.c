@@ -10,7 +10,7 @@
 #include "protocol/gen/produce.h"
 #include "src/node/request/visit.h"
 
-enum { TOPIC_RESOURCE = 2 };
+enum { TOPIC_RESOURCE = 2, BROKER_RESOURCE = 4 };
 
 /* The versions name topics rather than their IDs, and are refused when the controller mutation quota is exceeded. */
 const struct node_visit_api node_visit_actions[] = {
@@ -20,11 +20,18 @@ const struct node_visit_api node_visit_actions[] = {
 };
 const uint32_t node_visit_actions_count = rk_countof(node_visit_actions);
 
+static bool
+is_pause(const struct kp_incremental_alter_configs_req_resources *r)
+{
+	return r->resource_type == BROKER_RESOURCE && r->resource_name.len == 0 && r->configs.len == 1
+	    && rk_str_is(r->configs.at[0].name, "rookery.maintenance.until.ms");
+}
+
 static const char *
 check_configs(const struct kp_incremental_alter_configs_req *q)
 {
-	return q->resources.len == 1 && q->resources.at[0].resource_type == TOPIC_RESOURCE ? NULL
-	    : "it must change the configs of exactly one topic";
+	return q->resources.len == 1 && (q->resources.at[0].resource_type == TOPIC_RESOURCE || is_pause(q->resources.at))
+	    ? NULL : "it must change the configs of exactly one topic, or only the cluster-wide rookery.maintenance.until.ms";
 }
 
 static const char *

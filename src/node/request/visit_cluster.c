@@ -99,6 +99,7 @@ node_visit_print_cluster(struct node *n, uint32_t listener, const struct access_
 		print_features(n, &v, a, &w);
 		meta_view_end(&v);
 	}
+	rk_json_add_bool(&w, "moves", described);
 	rk_json_add_bool(&w, "mirrors", mirrors);
 	rk_json_add_bool(&w, "tiering", tiering);
 	rk_json_end(&w);

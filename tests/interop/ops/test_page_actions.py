@@ -109,9 +109,12 @@ def cross_site_guards():
 
 
 def narrow_guards():
-    message = ACTIONS["Produce"]
+    message, pause = ACTIONS["Produce"], config_change(4, "", "rookery.maintenance.until.ms")["resources"][0]
+    more = config_change(4, "", "log.retention.ms")["resources"][0]
     for what, request, words in [
             ("IncrementalAlterConfigs", config_change(4, "", "log.retention.ms"), "exactly one topic"),
+            *[("IncrementalAlterConfigs", {"resources": resources}, "only the cluster-wide") for resources in (
+                [{**pause, "resource_name": "1"}], [{**pause, "configs": pause["configs"] + more["configs"]}], [pause, more])],
             ("IncrementalAlterConfigs", config_change(8, "1"), "exactly one topic"),
             ("DeleteTopics", {"topic_names": ["orders", "other"]}, "exactly one topic"),
             ("CreateTopics", {}, "exactly one topic"), ("CreatePartitions", {}, "exactly one topic"),
