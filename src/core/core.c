@@ -50,6 +50,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	for (uint32_t i = 0; i < count; i++) {
 		c->dir[i] = dirs[i];
 		c->clean[i] = opened[i].clean;
+		core_pace_init(&c->pace[i], rk_now(env));
 	}
 	rk_list_init(&c->touched);
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};

@@ -27,6 +27,7 @@ core_flush(struct core *c)
 	if (c->loaded && !c->stopping)
 		core_incomplete_look(c);
 	core_dirs_look(c);
+	int64_t now_ms = rk_now(c->env);
 	while (
 	    !rk_list_empty(&c->touched)) { /* every partition leaves the list with its wishes met */
 		struct core_partition *p = rk_of(c->touched.next, struct core_partition, touched);
@@ -34,8 +35,10 @@ core_flush(struct core *c)
 		check_partition(p);
 		if (p->unsynced) {
 			p->unsynced = false;
-			if (p->log != NULL && !core_broken(p))
+			if (p->log != NULL && !core_broken(p)) {
+				core_pace_on_sync(p, now_ms);
 				st_log_sync(p->log);
+			}
 			if (p->log != NULL && st_log_broken(p->log))
 				core_advance(p); /* its directory failed: nobody will call back */
 		}

@@ -11,6 +11,7 @@
 #include "src/core/problems.h"
 #include "src/core/replica/apply.h"
 #include "src/core/session.h"
+#include "src/core/replication/pace.h"
 #include "src/core/replication/throttle.h"
 #include "src/core/replication/tiering.h"
 #include "src/core/partition/txn_world.h"
@@ -68,6 +69,7 @@ struct core {
 	bool clean[CORE_DIRS_MAX];    /* was closed cleanly, says its marker */
 	uint32_t held[CORE_DIRS_MAX]; /* partitions in it, for placing new ones */
 	bool lost[CORE_DIRS_MAX];     /* has failed, and its partitions were taken offline */
+	struct core_pace pace[CORE_DIRS_MAX];
 	uint32_t dirs, dirs_lost;
 	struct rk_list moves;         /* of core_move */
 	struct rk_list misplaced, placing; /* partitions whose directory the controller is to be told; was told */
@@ -76,6 +78,8 @@ struct core {
 	uint64_t moved_in;            /* directories, by bit: with folders that core_moves_keep is to make durable */
 	int64_t moves_rest_ms;        /* the throttle: no move copies before then */
 	int64_t moves_rate;           /* bytes per second, for which moves_rest_ms was computed */
+	struct core_steps moves_steps;
+	struct core_relief *relief;   /* dirs/relief.h */
 	struct rk_map by_name, by_id; /* of core_topic */
 	struct conf_pool pool;
 	struct conf_defaults_cache defaults;

@@ -50,15 +50,20 @@ def with_users(*users):
 class Node:
     """One process of a Server."""
 
-    def __init__(self, server, id):
+    def __init__(self, server, id, fs):
         self.server, self.id, self.host, self.process = server, id, f"{server.network}.{id}", None
         self.config, self.log = Path(server.folder, f"{id}.properties"), Path(server.folder, f"{id}.log")
-        self.data = f"{server.volume.at if server.volume else server.folder}/data{id}"
+        self.volume = fs and CloudVolume(f"{server.folder}/volume{id}", fs, VOLUME_GB)
+        self.data = f"{self.volume.at if self.volume else server.folder}/data{id}"
 
     def configure(self, *lines):
         """Later lines override earlier ones. {host} stands for the node's address."""
         with self.config.open("a") as f:
             f.writelines(line.replace("{host}", self.host) + "\n" for line in lines)
+
+    def format(self, *options):
+        tool = [KAFKA, "kafka-storage"] if self.server.kind == "kafka" else [self.server.program, "storage"]
+        sh(*tool, "format", "-t", self.server.cluster_id, "-c", self.config, *options)
 
     def launch(self):
         argv = [self.server.program, "server"]
@@ -86,17 +91,20 @@ class Node:
 
 
 class Server:
-    """A running cluster of one kind, on loopback addresses of its own. With fs, it is on a volume that has no limits yet."""
+    """A running cluster of one kind, on loopback addresses of its own. With fs, each node has a volume without limits yet."""
 
     def __init__(self, kind, build, count=1, settings=(), env=(), fs=None, tls=False):
         self.kind, self.program, self.env, self.nodes = kind, f"{build}/rookery", dict(env), []
         self.folder, self.network = tempfile.mkdtemp(prefix=f"{kind}-", dir=os.getcwd()), f"127.0.{next(networks)}"
-        self.volume = fs and CloudVolume(f"{self.folder}/volume", fs, VOLUME_GB)
-        self.nodes = [Node(self, i + 1) for i in range(count)]
-        self.node = self.nodes[0]
+        self.nodes = [Node(self, i + 1, fs) for i in range(count)]
+        self.node, self.volume = self.nodes[0], self.nodes[0].volume
+        self.cluster_id = base64.urlsafe_b64encode(b"\1" + os.urandom(15)).decode().rstrip("=")
         self.address, self.connect = f"{self.node.host}:{PORT}", self.node.connect
         try:
-            self.format([*self.defaults(tls), *settings])
+            settings = [*self.defaults(tls), *settings]
+            for node in self.nodes:
+                node.configure(f"node.id={node.id}", f"log.dirs={node.data}", *settings)
+                node.format()
             self.start()
         except BaseException:
             self.close()
@@ -128,13 +136,6 @@ class Server:
         Path(self.folder, "tls.properties").write_text("\n".join(["security.protocol=SSL", *trust, ""]))
         return [*trust, "ssl.keystore.type=PEM", f"ssl.keystore.location={key}", "inter.broker.listener.name=SSL"]
 
-    def format(self, settings):
-        cluster_id = base64.urlsafe_b64encode(b"\1" + os.urandom(15)).decode().rstrip("=")
-        tool = [KAFKA, "kafka-storage"] if self.kind == "kafka" else [self.program, "storage"]
-        for node in self.nodes:
-            node.configure(f"node.id={node.id}", f"log.dirs={node.data}", *settings)
-            sh(*tool, "format", "-t", cluster_id, "-c", node.config)
-
     def start(self):
         for node in self.nodes:
             node.launch()
@@ -147,11 +148,12 @@ class Server:
     def close(self):
         if not os.path.exists(self.folder):
             return
-        if self.volume:
-            self.volume.limit(0, 0, 0)
+        volumes = [node.volume for node in self.nodes if node.volume]
+        for volume in volumes:
+            volume.limit(0, 0, 0)
         self.stop(signal.SIGKILL)
-        if self.volume:
-            self.volume.close()
+        for volume in volumes:
+            volume.close()
         shutil.rmtree(self.folder)
 
     def admin(self, command, *options):

@@ -10,19 +10,27 @@ static const struct st_meta meta_2 = {
     .version = 1, .node_id = 2, .cluster_id = "abc", .directory_id = {{10}}};
 static struct api_shared shared[2];
 
-/* The one fetch of each node that may wait at the other. */
+enum { LANES = 3, FLIGHTS = 2 * LANES };
+
+/* The fetches of each node that may wait at the other: one of its source, and one of each copier. */
 static struct flight {
 	struct api_call call;
 	struct kp_fetch_req req;
 	struct kp_fetch_res res;
 	struct core_source *source;
 	bool waits, done, rest; /* rest: not all of the answer is taken in */
-} flight[2];
+} flight[FLIGHTS];
 
 static int
 number(const struct broker *of)
 {
 	return of == &b ? 0 : 1;
+}
+
+static struct flight *
+flight_of(const struct broker *from, const struct core_source *s)
+{
+	return &flight[LANES * number(from) + (s == s->home ? 0 : s == s->home->copier[0] ? 1 : 2)];
 }
 
 static void
@@ -37,7 +45,7 @@ start_other(void)
 static void
 answered(struct api_call *c)
 {
-	for (int i = 0; i < 2; i++)
+	for (int i = 0; i < FLIGHTS; i++)
 		if (c == &flight[i].call)
 			flight[i].done = true;
 }
@@ -63,7 +71,7 @@ pair_begin(void)
 	start_other();
 	share();
 	memset(flight, 0, sizeof flight);
-	for (int i = 0; i < 2; i++)
+	for (int i = 0; i < FLIGHTS; i++)
 		rk_arena_init(&flight[i].call.arena, 64 << 20);
 	carried = 0;
 	defers = false;
@@ -88,7 +96,7 @@ give_up(struct flight *f)
 void
 pair_end(void)
 {
-	for (int i = 0; i < 2; i++) {
+	for (int i = 0; i < FLIGHTS; i++) {
 		give_up(&flight[i]);
 		rk_arena_free(&flight[i].call.arena);
 	}
@@ -110,8 +118,8 @@ other_start(void)
 void
 other_crash(void)
 {
-	give_up(&flight[1]);
-	give_up(&flight[0]);
+	for (int i = FLIGHTS; i-- > 0;)
+		give_up(&flight[i]);
 	posix_forget(&o.w);
 	core_free(o.core);
 	st_dir_free(o.dir);
@@ -121,8 +129,8 @@ other_crash(void)
 void
 other_stop(void)
 {
-	give_up(&flight[1]);
-	give_up(&flight[0]);
+	for (int i = FLIGHTS; i-- > 0;)
+		give_up(&flight[i]);
 	t_also = NULL;
 	broker_close(&o);
 }
@@ -198,7 +206,7 @@ deliver(struct flight *f)
 static void
 fetch(struct broker *from, struct core_source *s)
 {
-	struct flight *f = &flight[number(from)];
+	struct flight *f = flight_of(from, s);
 	struct api_shared *to = &shared[1 - number(from)];
 
 	rk_arena_reset(&f->call.arena);
@@ -252,20 +260,24 @@ send_fetch(struct broker *from)
 bool
 carry(struct broker *from)
 {
-	struct flight *f = &flight[number(from)];
+	struct flight *own = &flight[LANES * number(from)];
 
-	if (f->waits || f->rest)
-		return deliver(f);
+	for (struct flight *f = own; f < own + LANES; f++)
+		if ((f->waits || f->rest) && deliver(f))
+			return true;
 	for (struct core_source *s = core_sources_walk(from->core, NULL); s != NULL;
 	     s = core_sources_walk(from->core, s)) {
-		if (s->broker != (from == &b ? 2 : 1))
+		struct flight *f = flight_of(from, s);
+		if (s->broker != (from == &b ? 2 : 1) || f->waits)
 			continue;
 		switch (core_source_next(s)) {
 		case CORE_REST:
 			continue;
 		case CORE_FETCH:
 			fetch(from, s);
-			return deliver(f);
+			if (deliver(f))
+				return true;
+			continue;
 		default:
 			list(from, s);
 			return true;
@@ -282,7 +294,9 @@ flow(void)
 		any |= carry(&o);
 		settle();
 		other_settle();
-		if (!any && !flight[0].done && !flight[1].done)
+		for (int k = 0; k < FLIGHTS; k++)
+			any |= flight[k].done;
+		if (!any)
 			return;
 	}
 	ck_abort_msg("the two never come to rest");

@@ -2,7 +2,9 @@
  *
  * What a request names is looked at and noted: the offset it asks for says what the follower has kept. Then the
  * session's ready feeds are looked at. Records, an error or a divergence answer at once; a new high watermark or log
- * start answers a little later; else the fetch waits for its time. A full request is answered whole, at once. */
+ * start answers a little later; else the fetch waits for its time. A full request is answered whole, at once.
+ * The partitions that the follower only copies share one step of pace.h in each response, and get nothing while the
+ * session rests. */
 #include "src/api/records/fetch_replica.h"
 #include "src/api/records/fetch_part.h"
 #include "src/api/steps.h"
@@ -28,7 +30,9 @@ struct replica_fetch { /* lives in the call's arena */
 	struct rk_timer timer;
 	int64_t have;
 	int64_t check_budget; /* of one pass over the feeds (api_fetch_ready) */
+	int64_t copied, copy_checks; /* the bytes that copies have got in that pass, and have had checked */
 	int32_t min_bytes, max_bytes;
+	bool rests;           /* in that pass, copies get nothing */
 	bool whole; /* every partition is answered, news or not */
 };
 
@@ -63,6 +67,56 @@ judge(struct core_feed *f, struct look *l)
 	l->records = l->err == RK_OK && l->from.epoch < 0 && f->offset < l->from.end;
 }
 
+static void
+begin_pass(struct replica_fetch *r)
+{
+	r->have = r->copied = r->copy_checks = 0;
+	r->check_budget = r->max_bytes;
+	r->rests = r->session->steps.resume_ms > rk_now(r->call->shared->env);
+}
+
+/* What a feed may read in this pass. */
+struct allowance {
+	int64_t bytes; /* negative: it is held back */
+	int64_t check_budget;
+	bool copies;
+};
+
+static struct allowance
+allowance(struct replica_fetch *r, struct core_feed *f)
+{
+	struct core_feed_session *s = r->session;
+	struct allowance a = { rk_max(f->max_bytes, 0), r->check_budget, core_set_is_copying(f->at, s->replica) };
+
+	if (a.copies) {
+		int64_t step = core_pace_step(core_pace_of(f->at), &s->steps, rk_now(r->call->shared->env));
+		a.bytes = r->rests || r->copied >= step ? -1 : rk_min(a.bytes, step - r->copied);
+		a.check_budget = rk_min(step, r->max_bytes) - r->copy_checks;
+	}
+	if (core_throttled_leader(f->at, s->replica))
+		a.bytes = -1;
+	return a;
+}
+
+static void
+charge_checks(struct replica_fetch *r, struct allowance a, int64_t budget_left)
+{
+	if (a.copies)
+		r->copy_checks += a.check_budget - budget_left;
+	else
+		r->check_budget = budget_left;
+}
+
+static void
+charge_copy(struct replica_fetch *r, struct core_feed *f, struct st_log *log, int64_t bytes)
+{
+	int64_t log_bytes = st_log_bytes_known(log), gained = f->log_bytes > 0 ? log_bytes - f->log_bytes : 0;
+
+	f->log_bytes = log_bytes;
+	r->copied += bytes;
+	core_pace_charge(core_pace_of(f->at), &r->session->steps, rk_now(r->call->shared->env), bytes, gained);
+}
+
 static enum urgency
 look(struct replica_fetch *r, struct core_feed *f)
 {
@@ -71,8 +125,12 @@ look(struct replica_fetch *r, struct core_feed *f)
 	judge(f, &l);
 	if (l.err != RK_OK || l.from.epoch >= 0)
 		return NOW;
-	if (l.records && !core_throttled_leader(f->at, f->session->replica)) {
-		if (!api_fetch_ready(l.from.log, f->offset, l.from.end, rk_min(f->max_bytes, r->max_bytes), &r->check_budget))
+	struct allowance a = l.records ? allowance(r, f) : (struct allowance){ .bytes = -1 };
+	if (a.bytes >= 0) {
+		int64_t checks = a.check_budget;
+		bool ready = api_fetch_ready(l.from.log, f->offset, l.from.end, rk_min(a.bytes, r->max_bytes), &checks);
+		charge_checks(r, a, checks);
+		if (!ready)
 			return KEPT;
 		r->have += r->min_bytes <= 1 ? 1
 					     : rk_min(st_log_bytes_between(l.from.log, f->offset, l.from.end), f->max_bytes);
@@ -87,8 +145,7 @@ look_all(struct replica_fetch *r)
 {
 	enum urgency most = NOTHING;
 
-	r->have = 0;
-	r->check_budget = r->max_bytes;
+	begin_pass(r);
 	rk_list_each_safe(&r->session->ready, m, n)
 	{
 		enum urgency u = look(r, rk_of(m, struct core_feed, ready));
@@ -107,15 +164,22 @@ static enum rk_err
 records_of(struct replica_fetch *r, struct core_feed *f, struct look *l, int64_t *budget, bool *at_least_one,
     part_out *o)
 {
-	enum rk_err err = api_fetch_read(r->call, l->from.log, f->offset, l->from.end, rk_min(f->max_bytes, *budget),
-	    *at_least_one, &r->check_budget, o);
+	struct allowance a = allowance(r, f);
+	int64_t checks = a.check_budget;
 
+	if (a.bytes < 0)
+		return RK_OK;
+	enum rk_err err = api_fetch_read(r->call, l->from.log, f->offset, l->from.end, rk_min(a.bytes, *budget), *at_least_one,
+	    &checks, o);
+	charge_checks(r, a, checks);
 	if (o->records.out == NULL)
 		return err;
 	*budget = rk_max(0, *budget - (int64_t)o->records.out->bytes);
 	*at_least_one = false;
 	o->cleaned_offset = f->at->topic->mirror == NULL ? st_log_compacted_end(l->from.log) : 0;
 	core_count_replicated(f->at, f->session->replica, o->records.out->bytes);
+	if (a.copies)
+		charge_copy(r, f, l->from.log, (int64_t)o->records.out->bytes);
 	return RK_OK;
 }
 
@@ -131,7 +195,7 @@ answer_one(struct replica_fetch *r, struct core_feed *f, int64_t *budget, bool *
 	judge(f, &l);
 	api_fetch_blank(o, f->index);
 	o->aborted_transactions.len = at == NULL ? 0 : -1; /* null where something could have been read */
-	if (l.err == RK_OK && l.records && !core_throttled_leader(f->at, f->session->replica))
+	if (l.err == RK_OK && l.records)
 		l.err = records_of(r, f, &l, budget, at_least_one, o);
 	o->error_code = rk_err_wire(l.err);
 	*news = l.err != RK_OK || l.from.epoch >= 0 || o->records.out != NULL;
@@ -177,7 +241,7 @@ answer(struct replica_fetch *r, struct kp_fetch_res *res)
 	bool at_least_one = true, news;
 	part_out *o = rk_arena_get(a, (size_t)n + 1, sizeof *o);
 
-	r->check_budget = r->max_bytes;
+	begin_pass(r);
 	res->responses.len = 0;
 	res->responses.at = rk_arena_get(a, (size_t)n + 1, sizeof *res->responses.at);
 	res->session_id = s->id;
@@ -258,6 +322,8 @@ wait_for(struct replica_fetch *r, int32_t max_wait_ms, enum urgency most)
 		wait = rk_min(wait, CORE_HURRY_WAIT_MS);
 	if (most == LATER)
 		wait = rk_min(wait, CORE_NEWS_MS);
+	if (r->rests)
+		wait = rk_min(wait, rk_max(s->steps.resume_ms - c->now_ms, 0));
 	if (wait == 0 || core_lease_urgent(s)) {
 		answer(r, c->res);
 		settle(r);

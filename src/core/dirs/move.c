@@ -9,7 +9,8 @@
  * The future log must hold exactly the partition's batches. So the cleaner pauses during a move, and a future log found
  * at start, which may have missed a compaction or a truncation, is compared with the partition before it is continued.
  *
- * Copying goes in small steps between the other events, with the next step's pages asked for ahead. */
+ * Copying goes in small steps between the other events, with the next step's pages asked for ahead. It keeps
+ * to the pace of both directories (replication/pace.h), and to the operator's throttle. */
 #include "src/core/inside.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
@@ -33,7 +34,8 @@ struct core_move {
 	bool near;                /* has caught up once: the controller is told */
 	bool recopied;            /* it differed from the partition when it had caught up, and was begun again */
 	int64_t since_sync;
-	int64_t not_before_ms;    /* it waits for the throttle, or for a file descriptor */
+	int64_t source_bytes;     /* at the last step; 0: there was none */
+	int64_t not_before_ms;    /* it waits for the pace, the throttle, or for a file descriptor */
 };
 
 static struct core_move *
@@ -268,6 +270,29 @@ take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
 	return err;
 }
 
+static int64_t
+step_bytes(struct core_move *m)
+{
+	struct core *c = core_of(m->p);
+	int64_t now = rk_now(c->env), out = core_pace_step(core_pace_of(m->p), &c->moves_steps, now);
+	int64_t in = core_pace_step(&c->pace[m->dir], &c->moves_steps, now), most = rk_limit(MOVE_STEP_BYTES);
+
+	return rk_min(rk_min(in, out), most);
+}
+
+static void
+charge_step(struct core_move *m, struct st_log *from, int64_t bytes)
+{
+	struct core *c = core_of(m->p);
+	struct core_steps in = c->moves_steps;
+	int64_t size = st_log_bytes_known(from), gained = m->source_bytes > 0 ? size - m->source_bytes : 0;
+
+	m->source_bytes = size;
+	core_pace_charge(&c->pace[m->dir], &in, rk_now(c->env), bytes, gained);
+	core_pace_charge(core_pace_of(m->p), &c->moves_steps, rk_now(c->env), bytes, gained);
+	c->moves_steps.resume_ms = rk_max(c->moves_steps.resume_ms, in.resume_ms);
+}
+
 /* Copies at most one step; *copied 0: there is nothing more. */
 static enum rk_err
 copy(struct core_move *m, struct st_log *from, int64_t *copied)
@@ -282,7 +307,7 @@ copy(struct core_move *m, struct st_log *from, int64_t *copied)
 		return RK_OK;
 	rk_arena_init(&a, 0);
 	a.limit = (size_t)INT32_MAX;
-	enum rk_err err = st_log_load(from, at, end, (uint32_t)rk_limit(MOVE_STEP_BYTES), &a, &batches);
+	enum rk_err err = st_log_load(from, at, end, (uint32_t)step_bytes(m), &a, &batches);
 	if (err == RK_OK && batches.len > 0)
 		err = take_in(m, from, batches);
 	else if (err == RK_OK && (err = inherit_producers(m, from)) == RK_OK) /* compaction left nothing */
@@ -290,6 +315,7 @@ copy(struct core_move *m, struct st_log *from, int64_t *copied)
 	rk_limit_count(MOVE_STEP_BYTES, err == RK_OK && st_log_end(m->log) < end);
 	*copied = rk_max(batches.len, 1);
 	rk_arena_free(&a);
+	charge_step(m, from, *copied);
 	if (err == RK_OK)
 		st_log_soon(from, st_log_end(m->log), 2 * RK_DEFAULT_MOVE_STEP_BYTES);
 	return err;
@@ -409,8 +435,9 @@ step(struct core *c, struct core_move *m)
 			return false; /* the disk is behind: its answer wakes us */
 		m->since_sync = 0;
 	}
-	if (err == RK_OK && from != NULL && c->moves_rest_ms > now && st_log_end(m->log) < st_log_end(from)) {
-		m->not_before_ms = c->moves_rest_ms; /* all moves share the throttle */
+	int64_t rest_ms = rk_max(c->moves_rest_ms, c->moves_steps.resume_ms); /* all moves share both */
+	if (err == RK_OK && from != NULL && rest_ms > now && st_log_end(m->log) < st_log_end(from)) {
+		m->not_before_ms = rest_ms;
 		return true;
 	}
 	if (err == RK_OK && from != NULL)

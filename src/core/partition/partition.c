@@ -283,7 +283,7 @@ core_end_unknown(struct core_partition *p)
 {
 	rk_assert(p->set == NULL || p->leads);
 	if (p->set == NULL) /* after a crash, the checkpoint can be behind what was committed */
-		return p->under_min_racks && core_end(p) > p->high && p->opened_end > p->high;
+		return p->leads && p->under_min_racks && core_end(p) > p->high && p->opened_end > p->high;
 	return core_set_epoch_start(p->set) > p->high;
 }
 
@@ -361,6 +361,7 @@ core_advance(struct core_partition *p)
 		advance_high(p);
 	else if (p->follow != NULL)
 		core_follow_stable(p);
+	core_pace_on_advance(p);
 	if (p->move != NULL)
 		core_move_soon(p);
 	core_lows_look(p);

@@ -10,7 +10,7 @@
 #ifndef CORE_FEED_H
 #define CORE_FEED_H
 #include "base/list.h"
-#include "src/core/core.h"
+#include "src/core/replication/pace.h"
 
 struct core_set;
 struct core_follower;
@@ -28,6 +28,7 @@ struct core_feed {
 	struct rk_uuid id;
 	struct rk_str name;        /* in a session that names topics so; its bytes are the feed's own */
 	int64_t offset, log_start, high, start; /* high, start: as last told; -1: never */
+	int64_t log_bytes;         /* at the last step of a copy; 0: there was none */
 	int32_t index, max_bytes, leader_epoch, last_epoch;
 	uint32_t last_epoch_id;
 	enum rk_err err;
@@ -48,6 +49,7 @@ struct core_feed_session {
 	bool established;      /* an incremental fetch has come, and its connection is not known to be closed */
 	bool overridden;       /* another session of its follower has reported older offsets: its own count again */
 	bool ids;              /* topics are named by id */
+	struct core_steps steps; /* of its partitions that no client waits for */
 	struct rk_timer late;  /* news that can wait a little */
 	/* The fetch that waits; NULL: none. late: whatever there is has to be said now. */
 	void (*wake)(struct core_feed_session *, bool late);

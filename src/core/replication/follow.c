@@ -1,4 +1,5 @@
 /* follow.c - what a follower does with what its leader answers: see follow.h. */
+#include "base/logging/rare.h"
 #include "base/mem.h"
 #include "src/core/events.h"
 #include "protocol/gen/fetch.h"
@@ -6,6 +7,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/replication/racks.h"
 #include "src/core/replication/throttle.h"
 #include "storage/dir/pledge.h"
 #include "storage/integrity/stale.h"
@@ -153,12 +155,11 @@ share_of(const struct core_partition *p)
 }
 
 static void
-attach(struct core_follow *f, int32_t leader)
+attach(struct core_follow *f, struct core_source *s)
 {
-	struct core *c = core_of(f->partition);
-
-	rk_assert(f->source == NULL && leader >= 0 && leader != c->node_id);
-	f->source = core_source_get(c, leader, share_of(f->partition));
+	rk_assert(f->source == NULL);
+	f->source = s;
+	f->copied_high = 0;
 	rk_list_add(&f->source->all, &f->all);
 	f->source->count++;
 	f->state = CORE_FOLLOWS;
@@ -170,6 +171,21 @@ attach(struct core_follow *f, int32_t leader)
 		want_stable(f);
 	want_kept(f);
 	core_source_name(f->source, f);
+}
+
+/* One that has caught up stays at home, although it may be a little behind again: its leader is about to add it. */
+static void
+choose_source(struct core_follow *f)
+{
+	bool copies = f->lag > 0 && !f->caught_up && !f->electable && !core_isr_insufficient(f->partition);
+	struct core_source *home = f->source->home;
+
+	if (copies == (f->source != home) || f->state != CORE_FOLLOWS)
+		return;
+	if (!copies)
+		RK_RARE("follow: a replica returns from the copier");
+	detach(f);
+	attach(f, copies ? core_source_copier(home) : home);
 }
 
 void
@@ -191,6 +207,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 	bool was_electable = f->electable;
 	f->in_elr = core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
 	f->electable = f->in_elr || core_among(r->isr.at, r->isr.len, self);
+	f->caught_up &= f->electable || !was_electable;
 	(void)handle(f, (struct core_event){ .kind = CORE_ON_FOLLOW, .fresh = f->told_epoch != p->leader_epoch,
 	    .rejoins = f->electable && !was_electable });
 	if (p->tier != NULL)
@@ -203,12 +220,14 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 			f->tries = 0;
 			core_follow_start(f);
 		}
+		if (f->source->home != f->source)
+			choose_source(f);
 		return;
 	}
 	detach(f);
 	f->lag = 0;
 	if (leader >= 0 && !core_broken(p))
-		attach(f, leader);
+		attach(f, core_source_get(core_of(p), leader, share_of(p)));
 }
 
 void
@@ -232,7 +251,7 @@ core_follow_reset(struct core_partition *p)
 		return;
 	if (s->share % core_of(p)->dirs != p->dir) {
 		detach(p->follow);
-		attach(p->follow, s->broker);
+		attach(p->follow, core_source_get(core_of(p), s->broker, share_of(p)));
 	} else {
 		pause_for(p->follow, 0);
 	}
@@ -282,6 +301,7 @@ handle(struct core_follow *f, struct core_event e)
 		if (d.reports_loss)
 			st_pledge_break(core_of(p)->dir[p->dir], "an eligible replica lacks records of its leader");
 		f->leader_stable = 0;
+		f->caught_up = false;
 		if ((d.err = core_rewind_tiered(p, d.rewind)) == RK_OK && d.rewind.kind != CORE_TRUNCATE)
 			want_kept(f);
 		d.wait_ms = d.err == RK_NOT_AT_HAND ? 10 * FIRST_PAUSE_MS : 0;
@@ -546,6 +566,19 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 	return true;
 }
 
+/* The leader's growth is known only in offsets, so its records are taken to be as large as those of this step. */
+static void
+charge_step(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o, int64_t offsets)
+{
+	struct core_source *s = f->source;
+	int64_t grown = f->copied_high > 0 ? o->high_watermark - f->copied_high : 0;
+	double gained = (double)o->records.len * rk_min(rk_max((double)grown / (double)offsets, 0.0), 2.0);
+
+	f->copied_high = o->high_watermark;
+	core_pace_charge(core_pace_of(f->partition), &s->steps, rk_now(s->core->env), o->records.len, (int64_t)gained);
+	core_source_wake_at(s, s->steps.resume_ms);
+}
+
 void
 core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 {
@@ -591,6 +624,10 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (p->tier != NULL)
 		core_of(p)->tiering->followed(p, f->electable, o->high_watermark);
 	f->lag = rk_max(0, o->high_watermark - core_end(p));
+	f->caught_up |= f->lag == 0;
+	if (f->source->home != f->source && o->records.len > 0 && core_end(p) > end)
+		charge_step(f, o, core_end(p) - end);
+	choose_source(f);
 	if (core_throttled_follower(p, f->lag == 0))
 		pause_for(f, core_throttle_ms(core_of(p)));
 	else if (core_end(p) != end || core_start(p) != start || f->keeps)

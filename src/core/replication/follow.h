@@ -8,13 +8,18 @@
  * A fetch's offset tells the leader what this node keeps: so with write.caching=false the next fetch is not sent before
  * everything that the last one brought is on stable storage. One round of syncs, over all logs, serves it.
  *
+ * All partitions of a source therefore wait for the largest. So a replica that is outside the ISR and has a backlog is
+ * lent to a copier: another source with its own connection, which takes the steps of pace.h. A source has two, so that
+ * one fetches while the other waits for the disk. The replica returns when it has reached the high watermark, or as
+ * soon as clients wait for it.
+ *
  * replica/step.c decides what a response means for the log. A truncation or a restart of a log waits for the disk, so
  * the partition leaves the session and is deferred to a job of the scheduler, while the others keep fetching.
  * An error sets only its partition aside, for a time that doubles up to replica.fetch.backoff.ms.
  */
 #ifndef CORE_FOLLOW_H
 #define CORE_FOLLOW_H
-#include "src/core/core.h"
+#include "src/core/replication/pace.h"
 
 struct kp_fetch_req;
 struct kp_fetch_res;
@@ -36,6 +41,7 @@ struct core_follow {
 	int64_t leader_end;         /* as ListOffsets said */
 	int64_t leader_stable;      /* the leader's last stable offset, when this log last reached its high watermark */
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
+	int64_t copied_high;        /* the leader's high watermark at the last step of a copy; 0: there was none */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
 	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS, CORE_DEFERRED } state;
@@ -43,6 +49,7 @@ struct core_follow {
 	bool in_session;
 	bool electable;             /* in the ISR or the ELR of the latest partition record */
 	bool in_elr;
+	bool caught_up;             /* has reached the high watermark since it left the ISR or its log was rewound */
 };
 
 struct core_source {
@@ -51,6 +58,9 @@ struct core_source {
 	struct core *core;
 	int32_t broker;      /* the leader */
 	uint32_t share;
+	struct core_source *home;   /* the source whose copier this is, or itself */
+	struct core_source *copier[2]; /* NULL: none was needed yet */
+	struct core_steps steps;      /* a copier's */
 	struct rk_list all, changed, paused, asking, deferred, forgotten;
 	uint32_t count, following, syncing; /* follows; those in state CORE_FOLLOWS; those that wait for the disk */
 	int32_t session_id, session_epoch;
@@ -59,7 +69,7 @@ struct core_source {
 	bool whole;          /* the next fetch begins a new session */
 	bool fixed_size;     /* the operator has set replica.fetch.max.bytes */
 	bool listed;         /* the leader's ends are known, its starts are asked for next */
-	struct rk_timer timer; /* resumes the paused */
+	struct rk_timer timer; /* resumes the paused, and a copier that rests */
 	struct rk_timer job;   /* takes in the deferred */
 	uint64_t fetches;    /* that were answered, since made_ms */
 	int64_t made_ms, fetched_ms; /* fetched_ms: the latest of them */

@@ -8,6 +8,7 @@ struct kp_fetch_res_responses_partitions;
 
 /* --- source.c */
 struct core_source *core_source_get(struct core *, int32_t broker, uint32_t share);
+struct core_source *core_source_copier(struct core_source *home); /* the one with fewer partitions */
 void core_source_free(struct core_source *);
 void core_source_due(struct core_source *);                         /* look what is to be sent */
 void core_source_name(struct core_source *, struct core_follow *);  /* the next fetch names it as it is then */

@@ -146,6 +146,8 @@ on_fetch(const struct core_isr_facts *x, struct core_follower *f, const struct c
 		f->caught_ms = x->now_ms;
 	else if (f->end >= 0 && e->offset >= f->fetch_end)
 		f->caught_ms = rk_max(f->caught_ms, rk_max(e->at_ms, f->fetch_ms));
+	else if (!core_isr_electable(f) && e->offset < x->high) /* it has a backlog, so it is not about to join */
+		f->caught_ms = LONG_AGO;
 	if (f->proposed && e->epoch != f->epoch)
 		RK_RARE("isr: a proposed follower restarted");
 	f->fetch_ms = f->seen_ms = x->now_ms;
@@ -331,6 +333,13 @@ core_isr_propose(struct core_isr *s, const struct core_isr_facts *x, int32_t lea
 	return n;
 }
 
+/* A follower that is about to join would otherwise never reach the high watermark under load. */
+bool
+core_isr_awaits(const struct core_isr_facts *x, const struct core_follower *f)
+{
+	return !x->sufficient || core_isr_electable(f) || (f->end >= 0 && keeps_up(x, f) && is_eligible(f));
+}
+
 int64_t
 core_isr_high(const struct core_isr *s, const struct core_isr_facts *x, int64_t own)
 {
@@ -339,9 +348,8 @@ core_isr_high(const struct core_isr *s, const struct core_isr_facts *x, int64_t 
 	rk_assert(own <= x->end && x->high <= x->end);
 	if (!x->sufficient)
 		return x->high;
-	/* It also waits for a follower that is about to join, which otherwise would never reach it under load. */
 	EACH(s, f)
-		if (f->end < to && (core_isr_electable(f) || (f->end >= 0 && keeps_up(x, f) && is_eligible(f))))
+		if (f->end < to && core_isr_awaits(x, f))
 			to = f->end;
 	return rk_max(to, x->high);
 }

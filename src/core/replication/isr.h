@@ -125,6 +125,8 @@ uint32_t core_isr_step(struct core_isr *, const struct core_isr_facts *, const s
  * phase becomes CORE_ISR_SENT. */
 int32_t core_isr_propose(struct core_isr *, const struct core_isr_facts *, int32_t leader,
     struct core_isr_member *member);
+/* True if commits wait for this follower, or for any follower to join. */
+bool core_isr_awaits(const struct core_isr_facts *, const struct core_follower *);
 /* The high watermark, if the leader's own records count up to own. Never below the one in the facts. */
 int64_t core_isr_high(const struct core_isr *, const struct core_isr_facts *, int64_t own);
 /* The offset below which a DeleteRecords request may be acknowledged. */

@@ -20,7 +20,7 @@ minimum(const struct core_partition *p, const struct meta_view *view, const stru
 void
 core_racks_on_partition(struct core_partition *p, const struct meta_view *view, const struct kp_partition_record *r)
 {
-	p->under_min_racks = r->leader == core_of(p)->node_id && meta_under_min_racks(view, r, minimum(p, view, r));
+	p->under_min_racks = meta_under_min_racks(view, r, minimum(p, view, r));
 }
 
 static void
@@ -45,7 +45,7 @@ core_racks_refresh(struct core_topic *t, const struct meta_view *view)
 {
 	for (uint32_t i = 0; i < t->partitions; i++) {
 		struct core_partition *p = t->partition[i];
-		if (p != NULL && p->leads && (t->conf->min_insync_racks > 1 || p->under_min_racks))
+		if (p != NULL && (t->conf->min_insync_racks > 1 || p->under_min_racks))
 			refresh(p, view);
 	}
 }

@@ -1,7 +1,8 @@
-/* racks.h - min.insync.racks on the leader.
+/* racks.h - min.insync.racks on a broker.
  *
- * While a partition is under_min_racks, its leader rejects acks=all and its high watermark does not advance. The flag
- * changes only with the metadata, so appends and fetches count no racks.
+ * While a partition is under_min_racks, its leader rejects acks=all and its high watermark does not advance. A follower
+ * outside the ISR then catches up at full speed. The flag changes only with the metadata, so appends and fetches count
+ * no racks.
  *
  * The ISR, the racks and the minimum are all read from one view. A mix of older and newer values could commit records
  * that the eligible leader replicas lack (src/meta/racks/racks.h). */

@@ -64,6 +64,17 @@ core_set_facts(struct core_set *s)
 	return x;
 }
 
+bool
+core_set_is_copying(struct core_partition *p, int32_t replica)
+{
+	const struct core_follower *f = core_set_find(p->set, replica);
+
+	if (f == NULL || f->isr || f->end >= p->high)
+		return false;
+	struct core_isr_facts x = core_set_facts(p->set);
+	return !core_isr_awaits(&x, f);
+}
+
 static void
 raise_partition_epoch(struct core_set *s, const struct core_isr_facts *x)
 {

@@ -40,6 +40,8 @@ void core_set_dirs_left(struct core *, int32_t broker, int64_t epoch, const stru
 struct core_follower *core_set_find(const struct core_set *, int32_t replica); /* NULL: no replica */
 /* The lowest log end of the followers that the controller could elect cleanly. */
 int64_t core_electable_end(const struct core_partition *);
+/* The follower is behind, and no client waits for it (pace.h). */
+bool core_set_is_copying(struct core_partition *, int32_t replica);
 void core_set_answered(struct core_partition *, int32_t replica); /* it was given what there was */
 struct core_isr_facts core_set_facts(struct core_set *);
 /* Applies an event, and queues a proposal or sets the timer. The caller advances the high watermark. */

@@ -7,6 +7,8 @@
 #include "src/core/partition/early.h"
 #include "src/core/replication/follow_in.h"
 
+enum { RETURN_WAIT_MS = 10 };
+
 struct core_forgotten { /* still in the leader's session, and to leave it with the next fetch */
 	struct rk_list link;
 	struct rk_uuid topic;
@@ -29,6 +31,10 @@ resume(struct rk_timer *timer, int64_t now_ms)
 		else
 			core_follow_start(f);
 	}
+	if (s->steps.resume_ms > now_ms)
+		next = rk_min(next, s->steps.resume_ms);
+	else if (s->home != s)
+		core_source_due(s);
 	if (next != INT64_MAX)
 		rk_timer_set(s->core->timers, &s->timer, next);
 }
@@ -56,18 +62,13 @@ core_source_due(struct core_source *s)
 		rk_list_add(&s->core->sources_due, &s->due);
 }
 
-struct core_source *
-core_source_get(struct core *c, int32_t broker, uint32_t share)
+static struct core_source *
+new_source(struct core *c, int32_t broker, uint32_t share)
 {
-	rk_assert(broker >= 0 && broker != c->node_id);
-	rk_list_each(&c->sources, m)
-	{
-		struct core_source *s = rk_of(m, struct core_source, link);
-		if (s->broker == broker && s->share == share)
-			return s;
-	}
 	struct core_source *s = rk_new(struct core_source);
+
 	s->core = c;
+	s->home = s;
 	s->broker = broker;
 	s->share = share;
 	s->whole = true;
@@ -84,6 +85,29 @@ core_source_get(struct core *c, int32_t broker, uint32_t share)
 	rk_list_init(&s->forgotten);
 	rk_list_add(&c->sources, &s->link);
 	return s;
+}
+
+struct core_source *
+core_source_get(struct core *c, int32_t broker, uint32_t share)
+{
+	rk_assert(broker >= 0 && broker != c->node_id);
+	rk_list_each(&c->sources, m)
+	{
+		struct core_source *s = rk_of(m, struct core_source, link);
+		if (s->broker == broker && s->share == share)
+			return s->home;
+	}
+	return new_source(c, broker, share);
+}
+
+struct core_source *
+core_source_copier(struct core_source *home)
+{
+	for (size_t i = 0; i < rk_countof(home->copier) && home->copier[i] == NULL; i++) {
+		home->copier[i] = new_source(home->core, home->broker, home->share);
+		home->copier[i]->home = home;
+	}
+	return home->copier[home->copier[1]->count < home->copier[0]->count];
 }
 
 struct core_source *
@@ -141,6 +165,8 @@ core_source_next(const struct core_source *s)
 {
 	if (s->busy || s->syncing > 0 || s->core->stopping)
 		return CORE_REST;
+	if (s->home != s && s->steps.resume_ms > rk_now(s->core->env))
+		return CORE_REST;
 	if (!rk_list_empty(&s->asking))
 		return s->listed ? CORE_LIST_START : CORE_LIST_END;
 	return s->following > 0 || !rk_list_empty(&s->forgotten) ? CORE_FETCH : CORE_REST;
@@ -150,15 +176,18 @@ core_source_next(const struct core_source *s)
 typedef struct kp_fetch_req_topics topic_in;
 typedef struct kp_fetch_req_topics_partitions part_in;
 
-/* A partition gets one response per round trip, so on a long link the default size grows with the distance. A throttled
- * replica keeps the small size, because the throttle acts only between responses. */
+/* A partition gets one response per round trip, so on a long link the default size grows with the distance, and a copy
+ * may fill its whole step. A throttled replica keeps the small size, because the throttle acts only between
+ * responses. */
 static int32_t
 partition_max_bytes(const struct core_follow *f)
 {
 	enum { LINK_BYTES_PER_MS = 256 << 10 };
 	const struct conf *c = f->source->core->conf;
-	int64_t bytes = rk_min(f->source->round_trip_ms * LINK_BYTES_PER_MS, c->replica_fetch_response_max_bytes);
+	int64_t bytes = c->replica_fetch_response_max_bytes;
 
+	if (f->source->home == f->source)
+		bytes = rk_min(bytes, f->source->round_trip_ms * LINK_BYTES_PER_MS);
 	if (bytes <= c->replica_fetch_max_bytes || f->source->fixed_size)
 		return c->replica_fetch_max_bytes;
 	bool throttled = core_conf(f->partition)->leader_replication_throttled_replicas.len > 0
@@ -306,6 +335,10 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 	q->replica_state.replica_epoch = broker_epoch;
 	q->min_bytes = f->replica_fetch_min_bytes;
 	q->max_bytes = f->replica_fetch_response_max_bytes;
+	if (s->home != s) {
+		int64_t step = core_pace_step(&s->core->pace[s->share % s->core->dirs], &s->steps, rk_now(s->core->env));
+		q->max_bytes = (int32_t)rk_min(q->max_bytes, step);
+	}
 	q->isolation_level = 0;
 	q->session_id = s->session_id;
 	q->session_epoch = s->whole ? 0 : s->session_epoch;
@@ -316,6 +349,9 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 	/* A partition that asks or is deferred, or whose pause ends, waits for this fetch. */
 	int64_t due_ms = !rk_list_empty(&s->asking) ? 0 : rk_list_empty(&s->paused) ? INT64_MAX : s->timer.at_ms;
 	q->max_wait_ms = (int32_t)rk_min(f->replica_fetch_wait_max_ms, rk_max(due_ms - rk_now(s->core->env), 0));
+	/* So does one that returns from a copier, and its producers wait with it. */
+	if (s->copier[0] != NULL && s->copier[0]->count + s->copier[1]->count > 0)
+		q->max_wait_ms = rk_min(q->max_wait_ms, (int32_t)RETURN_WAIT_MS);
 	if (!rk_list_empty(&s->changed) || !rk_list_empty(&s->deferred))
 		q->max_wait_ms = 0;
 	q->rack_id = rk_lit("");

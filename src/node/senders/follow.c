@@ -165,7 +165,8 @@ connect_to(struct source *s)
 		node_link_to(s->wire, b->host, b->port);
 		return true;
 	}
-	snprintf(id, sizeof id, "broker-%d-fetcher-%u", n->conf->node_id, s->core->share);
+	snprintf(id, sizeof id, "broker-%d-%s-%u", n->conf->node_id, s->core->home == s->core ? "fetcher" : "copier",
+	    s->core->share);
 	s->wire = node_link_new(n, RK_TO_BROKER, id, b->host, b->port);
 	return true;
 }
