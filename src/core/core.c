@@ -13,6 +13,7 @@
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/truncation.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/dirs/relief.h"
 #include "src/core/replication/replica.h"
 #include "src/core/upkeep/scrub.h"
 #include "src/meta/image.h"
@@ -61,6 +62,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	core_cleaner_init(c);
 	core_scrub_init(c);
 	core_moves_init(c);
+	core_relief_init(c);
 	core_preferred_init(&c->preferred);
 	core_markers_init(c);
 	core_sessions_init(&c->sessions);
@@ -457,6 +459,7 @@ core_load(struct core *c, struct meta_image *image)
 	core_clean_soon(c);
 	core_cleaner_soon(c);
 	core_scrub_start(c);
+	core_relief_soon(c);
 	core_dirs_tick(c);
 	rk_say(RK_INFO, "This broker hosts %" PRIu32 " partitions and leads %" PRIu32 " of them.",
 	    c->partitions, c->leaders);
@@ -973,6 +976,7 @@ core_free(struct core *c)
 	rk_timer_stop(c->timers, &c->move_timer);
 	core_cleaner_free(c);
 	core_scrub_free(c);
+	core_relief_free(c);
 	if (c->above != NULL && c->above->over != NULL)
 		c->above->over(c->above->arg);
 	core_isr_stop(c);

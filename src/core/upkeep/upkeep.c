@@ -9,6 +9,7 @@
 #include "src/core/replication/follow.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/dirs/relief.h"
 #include "src/core/dirs/incomplete.h"
 #include "storage/commit/progress.h"
 #include "storage/manifest/check.h"
@@ -173,6 +174,7 @@ core_upkeep_changed(struct core *c)
 	core_clean_soon(c);
 	core_cleaner_configured(c);
 	core_moves_configured(c);
+	core_relief_soon(c);
 	core_cached_soon(c);
 }
 
