@@ -14,14 +14,14 @@
 #include "tests/sim/cluster/cl_progress.h"
 
 enum { STEP = 200 * MS, REPAIR_MAX = 120 * SECOND, BALANCE_MAX = 240 * SECOND, FULL_US = 20 * SECOND };
-enum { ELECTION_MAX = 10 * SECOND };
+enum { UNREGISTER_US = 30 * SECOND };
 enum { REST = 35 * SECOND }; /* longer than the controller waits before it balances, with the delays below */
 
 bool cl_moves;
 static struct state {
 	struct cl *cl;
 	const char *settings[4];
-	bool balances, racks, may_return;
+	bool balances, racks, may_return, done;
 	struct cl_node *lost;
 	int32_t full_percent[CL_NODES]; /* what its disks look like; 0: as they are */
 	uint32_t ambushes;              /* that are left */
@@ -133,7 +133,7 @@ ignore_response(struct cl_ask *a, const void *res)
 }
 
 static void
-pause_moves(struct cl *cl, int64_t for_ms)
+pause_moves(struct cl *cl, int64_t until_ms)
 {
 	char value[24];
 	struct kp_incremental_alter_configs_req_resources_configs c = { .name = rk_lit("rookery.maintenance.until.ms") };
@@ -141,9 +141,21 @@ pause_moves(struct cl *cl, int64_t for_ms)
 		.configs = { &c, 1 } };
 	struct kp_incremental_alter_configs_req q = { .resources = { &r, 1 } };
 
-	snprintf(value, sizeof value, "%" PRId64, rk_wall(&cl->node[0].w.env) + for_ms);
+	snprintf(value, sizeof value, "%" PRId64, until_ms);
 	c.value = rk_str_of(value);
-	cl_ask(&cl->admin, cl_some_broker(cl), KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, 10 * SECOND, ignore_response, NULL);
+	cl_ask(&cl->admin, cl_some_broker(cl), KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, 2 * SECOND, ignore_response, NULL);
+}
+
+/* A wall clock that steps back prolongs a pause, so the operator ends it. An earlier request may still arrive. */
+static void
+resume_moves(void *arg, bool lost)
+{
+	struct cl *cl = arg;
+
+	if (lost || cl->ending || state.done || cl->failure[0] != 0)
+		return;
+	pause_moves(cl, 0);
+	cl_after(cl, 5 * SECOND, resume_moves, cl);
 }
 
 static void
@@ -167,7 +179,7 @@ disturb(void *arg, bool lost)
 	if (lost || !cl->chaos || cl->failure[0] != 0)
 		return;
 	if (sim_chance(cl->sim, 200000))
-		pause_moves(cl, sim_below(cl->sim, 5000));
+		pause_moves(cl, rk_wall(&cl->node[0].w.env) + sim_below(cl->sim, 5000));
 	else
 		state.full_percent[sim_below(cl->sim, cl->nodes)] = (int32_t)cl_one_of(cl, 0, 0, cl_one_of(cl, 0, 85, 97));
 	cl_after(cl, sim_below(cl->sim, 6 * SECOND), disturb, cl);
@@ -235,7 +247,7 @@ __wrap_meta_decide_change(const struct meta_election_rules *rules, const struct 
 
 struct census {
 	int32_t replicas[CL_NODES], total;
-	int32_t degraded, leaderless, moving, led_by_lost;
+	int32_t degraded, moving, led_by_lost;
 };
 
 static bool
@@ -248,7 +260,6 @@ count(void *arg, const struct kp_partition_record *r)
 	c->total += r->replicas.len;
 	bool everywhere = state.lost != NULL && staying(r) == (int32_t)state.cl->plan.brokers; /* it cannot be repaired */
 	c->degraded += r->leader < 0 || r->isr.len < r->replicas.len - everywhere;
-	c->leaderless += r->leader < 0;
 	c->moving += meta_mover_of(r) != META_NOT_MOVING;
 	c->led_by_lost += state.lost != NULL && meta_is_electable(r, state.lost->id);
 	return true;
@@ -317,11 +328,9 @@ cl_moves_finish(struct cl *cl)
 	if (!cl_moves)
 		return;
 	memset(state.full_percent, 0, sizeof state.full_percent);
+	resume_moves(cl, false);
 	/* After further crashes, an election can wait for the lost broker's log until that broker is unregistered. */
-	for (int64_t us = 0; (c = take_census(cl)).leaderless > 0 && us < ELECTION_MAX; us += STEP)
-		run_for(cl, STEP);
-	if (c.leaderless > 0 || sim_chance(cl->sim, 200000))
-		unregister(cl, false);
+	cl_after(cl, sim_chance(cl->sim, 200000) ? 1 : UNREGISTER_US, unregister, cl);
 	AWAIT(REPAIR_MAX, c.degraded == 0 && c.moving == 0, "the repair does not end");
 	bring_back(cl);
 	state.ambushes = 2;
@@ -337,6 +346,7 @@ cl_moves_finish(struct cl *cl)
 	AWAIT(BALANCE_MAX, (state.moved_us = c.moving > 0 || !cl_whole(cl, why) ? cl->sim->now_us : state.moved_us)
 	    < cl->sim->now_us - (state.balances ? REST : 0), "the moves do not end");
 	state.ambushes = 0;
+	state.done = true;
 	if (cl->failure[0] == 0)
 		check_shares(cl, &c);
 }
