@@ -110,6 +110,8 @@ START_TEST(a_repair_says_why_it_waits)
 	add(0, 1, 2, GB);
 	lose(1);
 	only_waits_for(META_CAUSE_RACKS, 1);
+	broker[3].rack = -1;
+	only_waits_for(META_CAUSE_RACKS, 1);
 	broker[3].rack = 1;
 	ck_assert_uint_eq(decide(), 1);
 	broker[3].arriving_bytes = 900 * GB;

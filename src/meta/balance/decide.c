@@ -25,7 +25,7 @@ add_wait(struct meta_survey *s, enum meta_move_reason reason, enum meta_wait_cau
 	if (w == s->wait + META_WAITS_MAX)
 		return;
 	if (w == s->wait + s->waits)
-		s->wait[s->waits++] = (struct meta_wait){ (uint8_t)reason, (uint8_t)cause, broker, 0 };
+		s->wait[s->waits++] = (struct meta_wait){ .reason = reason, .cause = cause, .broker = broker };
 	w->partitions += partitions;
 }
 
@@ -37,13 +37,24 @@ may_balance(const struct meta_survey *s)
 	return s->balances && !s->paused && s->quiet;
 }
 
+/* Where others have racks, a replica on a broker without one could cost its partition a rack. */
+static bool
+lacks_rack(const struct meta_survey *s, const struct meta_survey_broker *b)
+{
+	for (uint32_t i = 0; i < s->even.brokers && b->rack < 0; i++)
+		if (s->broker[i].active && s->broker[i].rack >= 0)
+			return true;
+	return false;
+}
+
 static void
 describe_broker(const struct meta_survey *s, const struct meta_survey_broker *b, struct meta_even_broker *to)
 {
 	int64_t free_bytes = b->free_bytes - b->arriving_bytes;
 	bool high = b->reports && meta_room_below(b->total_bytes, b->free_bytes, META_DISK_HIGH) < 0;
 
-	*to = (struct meta_even_broker){ .rack = b->rack, .usable = b->active && b->reports && b->total_bytes > 0,
+	*to = (struct meta_even_broker){ .rack = b->rack,
+		.usable = b->active && b->reports && b->total_bytes > 0 && !lacks_rack(s, b),
 		.free_bytes = rk_max(meta_room_below(b->total_bytes, free_bytes, META_DISK_REPAIR), 0),
 		.spare_bytes = b->total_bytes / 100 * (META_DISK_REPAIR - META_DISK_TARGET) };
 	if (to->usable && high && !b->relieved && may_balance(s))
@@ -133,7 +144,7 @@ explain_unplaced(struct meta_survey *s, const struct meta_even_part *p, int32_t 
 		if (fits && !s->broker[b].reports) {
 			cause = META_CAUSE_SIZES;
 			broker = b;
-		} else if (usable && cause == META_CAUSE_BROKERS) {
+		} else if ((usable || lacks_rack(s, &s->broker[b])) && cause == META_CAUSE_BROKERS) {
 			cause = META_CAUSE_RACKS;
 		}
 	}

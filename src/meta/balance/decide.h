@@ -39,6 +39,7 @@ struct meta_survey_part {
 
 struct meta_wait {
 	uint8_t reason, cause;
+	bool logged; /* the caller's */
 	int32_t broker; /* -1: none */
 	int32_t partitions;
 };

@@ -67,6 +67,7 @@ void node_desk_ask(struct node *, struct node_ask *, int16_t key, int16_t min, i
 void node_desk_forget(struct node *, struct node_ask *); /* done is not called; harmless when nothing is under way */
 void node_desk_moved(struct node *);       /* another leader, or none */
 bool node_desk_refused(const struct node *); /* nobody listens where the leader was, when it was last tried */
+bool node_desk_lacks(const struct node *, int16_t key); /* the leader is known not to serve that API */
 bool node_desk_open(struct node *);
 void node_desk_free(struct node *);
 

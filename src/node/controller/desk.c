@@ -329,15 +329,29 @@ node_desk_moved(struct node *n)
 	}
 }
 
-bool
-node_desk_refused(const struct node *n)
+static const struct node_link *
+heartbeat_link(const struct node *n)
 {
 	const struct node_desk *d = n->desk;
 
 	for (uint32_t i = 0; i < d->leads; i++)
-		if (d->lead[i].id == n->shared.leader_id && d->lead[i].link[HEARTBEATS] != NULL)
-			return node_link_refused(d->lead[i].link[HEARTBEATS]);
-	return false;
+		if (d->lead[i].id == n->shared.leader_id)
+			return d->lead[i].link[HEARTBEATS];
+	return NULL;
+}
+
+bool
+node_desk_refused(const struct node *n)
+{
+	return heartbeat_link(n) != NULL && node_link_refused(heartbeat_link(n));
+}
+
+bool
+node_desk_lacks(const struct node *n, int16_t key)
+{
+	const struct node_link *l = heartbeat_link(n);
+
+	return l != NULL && node_link_version(l, KP_BROKER_HEARTBEAT, 0, -1) >= 0 && node_link_version(l, key, 0, -1) < 0;
 }
 
 bool

@@ -202,12 +202,12 @@ begin(struct node_moves *m, const struct meta_view *v)
 static void
 take_waits(struct node_moves *m, struct node_survey *x)
 {
-	for (const struct meta_wait *w = x->s.wait; w < x->s.wait + x->s.waits; w++) {
-		bool known = !node_moves_needs_operator(m, w);
+	for (struct meta_wait *w = x->s.wait; w < x->s.wait + x->s.waits; w++) {
 		for (const struct meta_wait *old = m->wait; old < m->wait + m->waits; old++)
-			known |= old->reason == w->reason && old->cause == w->cause && old->broker == w->broker;
-		if (known)
+			w->logged |= old->logged && old->reason == w->reason && old->cause == w->cause && old->broker == w->broker;
+		if (w->logged || !node_moves_needs_operator(m, w))
 			continue;
+		w->logged = true;
 		struct rk_str text = node_moves_wait_text(m, w, &x->scratch);
 		rk_say(RK_WARN, "%.*s", (int)rk_max(text.len, 0), text.at);
 	}

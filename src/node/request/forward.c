@@ -84,6 +84,12 @@ node_forward(struct node_call *k)
 		node_serve_answer(k, API_CLOSE);
 		return;
 	}
+	/* Kafka would log an error for each, and the web console sends many. */
+	if (k->api.head.key == KP_DESCRIBE_MOVES && node_desk_lacks(k->node, KP_DESCRIBE_MOVES)) {
+		api_fail(&k->api, RK_UNSUPPORTED_VERSION, RK_STR_NULL);
+		node_serve_answer(k, API_NOW);
+		return;
+	}
 	node_forward_pack(q, (struct rk_str){ k->frame, (int32_t)k->len }, k->api.who, &k->api.arena);
 	node_ask_init(&k->ask, forwarded);
 	k->ask.abandoned = abandoned;
