@@ -14,6 +14,7 @@ raft_leads(const struct raft *r)
 	return r->role == RAFT_LEADER;
 }
 
+/* A static voter's entry has no directory, so it also fits the node that replaces a lost disk. */
 static struct raft_replica *
 find(struct raft *r, struct raft_key k)
 {
@@ -210,8 +211,6 @@ heard_from(struct raft *r, struct raft_key from, int64_t offset)
 		return;
 	struct raft_replica *q = raft_replica(r, from);
 	rk_assert(r->role == RAFT_LEADER && q->fetch_ms <= r->now_ms && offset <= r->log_end);
-	if (rk_uuid_zero(q->key.dir))
-		q->key.dir = from.dir; /* a static voter shows itself */
 	q->fetched = true;
 	if (offset >= 0) {
 		if (offset >= r->log_end)

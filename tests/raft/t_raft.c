@@ -833,6 +833,20 @@ update(int32_t id)
 		.ends = &three.voter[id - 1].ends, .max_version = 1 };
 }
 
+START_TEST(a_static_voter_with_a_new_directory_counts_in_the_same_epoch)
+{
+	struct raft_row row;
+
+	lead_static();
+	struct raft_msg m = fetch_from(2, 1, 1);
+	m.from.dir = key(9).dir;
+	now += 100;
+	recv_msg(m);
+	for (uint32_t i = 0; raft_describe(&r, i, &row); i++)
+		ck_assert(row.voter && (row.key.id != 2 || row.fetch_ms == now));
+}
+END_TEST
+
 START_TEST(static_voters_are_upgraded_when_all_have_told_who_they_are)
 {
 	lead_static();
@@ -1199,6 +1213,7 @@ main(void)
 		shutdown_hands_over_and_waits_for_a_new_epoch, who_no_longer_listens_gets_no_answer,
 		a_download_is_not_disturbed_by_answers_from_elsewhere,
 		more_epochs_than_are_remembered_send_followers_to_the_snapshot,
+		a_static_voter_with_a_new_directory_counts_in_the_same_epoch,
 		static_voters_are_upgraded_when_all_have_told_who_they_are,
 		a_voter_that_moved_tells_the_leader_and_is_answered_at_once,
 		a_follower_at_another_address_tells_the_leader_each_fetch_timeout,
