@@ -174,6 +174,36 @@ def test_last_copy(site, check):
     c.has_every_record()
 
 
+@pytest.mark.long
+def test_with_automatic_moves(site, check):
+    c = site(5, {4: "broker", 5: "broker"}, lines=["rookery.repair.delay.ms=2000", "rookery.balance.enable=true"])
+    c.wipe(c[3])
+    job = c.begin("cluster replace 3", "Plan")
+    assert until(lambda: not c.holds(3))
+    c.format(c[3])  # as format.sh would, with the lost voter's directory ID
+    c[3].start()
+    check("a node is replaced after its replicas were repaired", job.wait(200) == 0 and c.voter_ids() == [1, 2, 3], Path("job.log").read_text())
+    check("balancing gives it replicas", until(lambda: c.holds(3)))
+    check.says("the cluster restarts meanwhile", c.run(f"cluster restart {RESTART}"), 0, "Restarted 5 nodes")
+    c.wipe(c[5])
+    c.gone.add(5)
+    check.says("a lost broker retires while it is repaired", c.run("cluster retire 5 --sample 0"), 0, "is retired")
+    check("every partition has three replicas", until(lambda: not c.holds(5)) and c.in_sync([TOPIC]))
+    c.has_every_record()
+
+
+def test_hidden_topic(site, check):
+    """A job must not conclude from the topics that it may see that a broker is empty."""
+    c = site(4, COMBINED)
+    c.run("configs --alter --entity-type users --entity-name eve --add-config SCRAM-SHA-512=[password=secret]").require()
+    c.run("acls --add --allow-principal User:eve --cluster --operation All").require()
+    Path("eve").write_text(Path("secure/admin/client.properties").read_text().replace('"admin"', '"eve"').replace(c.password, "secret"))
+    for line in "retire 4", "replace 4", "restart --exec true":
+        got = until(lambda line=line: (got := rookery(f"cluster {line} -b {c[1].addr}:9092 --command-config eve")).has(1, "on all topics") and got, 30, 0.5)
+        check(f"{line} names the missing permissions", got and "Plan" not in got.out)
+    c.has_every_record()
+
+
 # --- retire
 
 def test_retire(site, check):
