@@ -33,9 +33,9 @@ function subject_of(name,   n) {
 	fail("man/subjects.tbl has no subject for " name)
 }
 
-# src/config/dynamic.c: a running node keeps its listeners and its config providers.
+# src/config/dynamic.c: a running node keeps its config providers.
 function add_broker_key(   fixed) {
-	fixed = col[2] ~ /^(listeners|listener\.security\.protocol\.map|config\.providers)$/
+	fixed = col[2] == "config.providers"
 	add(col[9] == "LATER" ? "unused CONF" : subject_of(col[2]), col[2], col[3], col[4], col[5], col[10], "Dynamic",
 	    mode[fixed ? "READ_ONLY" : col[6]])
 }

@@ -106,6 +106,18 @@ endpoint(const char *text, struct endpoint *e)
 	return host_port(rk_str_of(sep + 3), e);
 }
 
+bool
+conf_parse_endpoint(const char *text, struct rk_str *host, int32_t *port)
+{
+	struct endpoint e;
+
+	if (!endpoint(text, &e) || e.port < 1 || e.port > UINT16_MAX)
+		return false;
+	*host = e.host;
+	*port = e.port;
+	return true;
+}
+
 /* Kafka ignores a listener name before a controller's address. */
 static bool
 controller_address(const char *text, struct endpoint *e)

@@ -8,6 +8,7 @@
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
 #include "src/config/mirror.h"
+#include "src/config/network/listeners.h"
 #include "src/config/remote/tiering.h"
 #include "src/config/scope.h"
 #include "src/config/identity/user_groups.h"
@@ -150,53 +151,24 @@ local_retention(const struct conf *c, struct rk_arena *a)
 	return why.len < 0 ? why : invalid_change(a, "%s", why.at);
 }
 
-static const struct conf_listener *
-listener_named(const struct conf *c, const char *name)
+static bool
+changes_listeners(const struct conf_pair *p, uint32_t n)
 {
-	for (uint32_t i = 0; i < c->listener_count; i++)
-		if (strcmp(c->listener[i].name, name) == 0)
-			return &c->listener[i];
-	return NULL;
-}
-
-/* A listener is opened when the node starts, and closed when it ends. */
-static struct rk_str
-listeners(const struct conf *old, const struct conf *new, struct rk_arena *a)
-{
-	static const char how[] = "change it in server.properties and restart the node";
-
-	for (uint32_t i = 0; i < old->listener_count; i++)
-		for (uint32_t j = 0; j < new->listener_count; j++) {
-			const struct conf_listener *o = &old->listener[i], *w = &new->listener[j];
-			if (strcmp(o->name, w->name) == 0
-			    && (o->port != w->port || strcmp(o->host, w->host) != 0
-				|| o->protocol != w->protocol))
-				return invalid_change(a,
-				    "Configs cannot be updated dynamically for existing listener "
-				    "ListenerName(%s), restart broker or create a new listener "
-				    "for update",
-				    o->name);
-		}
-	for (uint32_t i = 0; i < new->listener_count; i++)
-		if (listener_named(old, new->listener[i].name) == NULL)
-			return invalid_change(a, "the listener %s cannot be added while the node is running: %s",
-			    new->listener[i].name, how);
-	for (uint32_t i = 0; i < old->listener_count; i++)
-		if (listener_named(new, old->listener[i].name) == NULL)
-			return invalid_change(a, "the listener %s cannot be removed while the node is running: %s",
-			    old->listener[i].name, how);
-	return RK_STR_NULL;
+	for (uint32_t i = 0; i < n; i++)
+		if (conf_listens(p[i].name))
+			return true;
+	return false;
 }
 
 static struct rk_str
-compare(const struct conf *old, const struct conf *new, struct rk_arena *a)
+compare(const struct conf *old, const struct conf *new, bool listeners, struct rk_arena *a)
 {
 	struct rk_str why = threads(old, new, a);
 
 	if (why.len < 0 && local_retention(old, a).len < 0) /* an older fault must not block every change */
 		why = local_retention(new, a);
-	if (why.len < 0)
-		why = listeners(old, new, a);
+	if (why.len < 0 && listeners && (why = conf_listeners_refusal(old, new, a)).len >= 0)
+		why = invalid_change(a, "%.*s", why.len, why.at);
 	return why;
 }
 
@@ -301,7 +273,14 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 	for (uint32_t i = 0; i < n; i++)
 		if (!foreign || !conf_listens(p[i].name))
 			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
+	bool listeners = !foreign && changes_listeners(p, n);
 	conf_derive(tried, &notes);
+	if (notes.errors > 0 && !listeners) { /* stored listeners that no longer fit the file must not block other changes */
+		put(tried, CONF_THIS_BROKER, rk_lit("listeners"), RK_STR_NULL, RK_STR_NULL);
+		put(tried, CONF_THIS_BROKER, rk_lit("listener.security.protocol.map"), RK_STR_NULL, RK_STR_NULL);
+		notes = (struct conf_notes){.arena = a};
+		conf_derive(tried, &notes);
+	}
 	if (notes.errors == 0) {
 		(foreign ? conf_single_key_rules : conf_rules)(tried, &notes);
 		(foreign ? conf_single_key_rules : conf_rules)(c, &before);
@@ -310,7 +289,7 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 		if (notes.at[i].level >= RK_ERROR && !is_older_error(notes.at[i].text, &before, p, n))
 			*why = notes.at[i].text;
 	if (why->len < 0 && !foreign)
-		*why = compare(c, tried, a);
+		*why = compare(c, tried, listeners, a);
 	if (why->len < 0 && tried->max_connection_creation_rate <= 0)
 		*why = invalid_change(a, "Invalid max.connection.creation.rate %d", tried->max_connection_creation_rate);
 	struct rk_str demand = conf_new_demand(conf_demands(c, a), conf_demands(tried, a));
@@ -383,6 +362,14 @@ conf_changed(const struct conf *c, const struct conf_pair *p, uint32_t n, bool w
 		put(to, CONF_THIS_BROKER, p[i].name, p[i].value, find(c, p[i].value, a, &found, &why) ? found : RK_STR_NULL);
 	memcpy(to->listener, c->listener, sizeof to->listener);
 	to->listener_count = c->listener_count;
+	struct conf_listener_changes changes;
+	if (!changes_listeners(p, n) || conf_listener_changes(to, a, &changes).len >= 0)
+		return to;
+	for (uint32_t i = 0; i < to->listener_count; i++)
+		if (changes.removed >> i & 1)
+			conf_listener_close(to, i);
+	for (const struct conf_listener *l = changes.added; l < changes.added + changes.adds; l++)
+		conf_listener_open(to, (uint32_t)conf_listener_index(to, l->name), l);
 	return to;
 }
 
@@ -392,38 +379,10 @@ conf_refused_keys(struct rk_str why, struct rk_arena *a)
 	return invalid_change(a, "Validation of dynamic config update of SSLFactory failed: %.*s", why.len, why.at);
 }
 
-bool
-conf_listens(struct rk_str name)
-{
-	return rk_str_is(name, "listeners") || rk_str_is(name, "listener.security.protocol.map");
-}
-
-/* Derives all but the listeners anew: a running node has those it began with, each connection is known by its
- * listener's place among them, and the host opens and closes none. False: the texts mean others now. */
-static bool
-derive_running(struct conf *c, struct conf_notes *notes)
-{
-	struct conf_listener old[CONF_LISTENERS];
-	uint32_t count = c->listener_count, errors = notes->errors;
-
-	memcpy(old, c->listener, sizeof old);
-	conf_derive(c, notes);
-	bool same = notes->errors == errors && c->listener_count == count;
-	for (uint32_t i = 0; i < count && same; i++) {
-		const struct conf_listener *l = &c->listener[i];
-		same = strcmp(l->name, old[i].name) == 0 && strcmp(l->host, old[i].host) == 0 && l->port == old[i].port
-		    && l->protocol == old[i].protocol;
-	}
-	memcpy(c->listener, old, sizeof old);
-	c->listener_count = count;
-	return same;
-}
-
 enum rk_err
 conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, struct rk_str value,
     struct rk_arena *a, struct rk_str *why)
 {
-	struct conf_notes notes = {.arena = a};
 	const struct conf_row *r = conf_row_find(CONF_BROKERS, name);
 	struct conf_value v;
 	struct rk_str found;
@@ -453,12 +412,7 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	}
 	conf_jaas_warn_stored((struct conf_pair){name, found.len >= 0 ? found : value});
 	put(c, target, name, value, found);
-	if (!conf_listens(name) || derive_running(c, &notes))
-		return RK_OK;
-	/* A record of another day or node. */
-	put(c, target, name, RK_STR_NULL, RK_STR_NULL);
-	*why = rk_lit("listeners are read from server.properties at startup and cannot be changed dynamically");
-	return RK_INVALID_CONFIG;
+	return RK_OK;
 }
 
 /* ---- a fresh reading of the file
@@ -546,8 +500,6 @@ conf_reload(struct conf *c, const struct conf *fresh, struct conf_notes *notes)
 
 	(void)conf_diff(c, fresh, take, &t);
 	c->changes += t.count > 0;
-	if (t.count > 0)
-		(void)!derive_running(c, notes);
 	if (t.fixed.len > 0)
 		conf_say(notes, RK_WARN, notes->file,
 		    "these configurations changed but need a restart: %.*s", t.fixed.len,

@@ -86,8 +86,8 @@ struct rk_str conf_new_demand(struct rk_str before, struct rk_str now);
 /* The protocol (enum conf_security) of a listener of this name; -1: the map has none. */
 int conf_protocol(const struct conf *, const char *name);
 
-/* Keys that listeners are made of. Kafka changes them while it runs; here they are read when a node starts. */
-bool conf_listens(struct rk_str name);
+/* NAME://host:port. host points into the text. */
+bool conf_parse_endpoint(const char *text, struct rk_str *host, int32_t *port);
 /* Makes the derived fields (roles, listeners, voters, directories). Errors go to the notes. */
 void conf_derive(struct conf *, struct conf_notes *);
 /* Everything Kafka requires across keys. */

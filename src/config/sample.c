@@ -14,8 +14,6 @@ static const char opening[] =
 static const char *
 mode_words(const struct conf_row *r)
 {
-	if (conf_listens(rk_str_of(r->name)))
-		return "needs a restart";
 	switch (r->mode) {
 	case CONF_PER_BROKER:
 		return "dynamic, per broker";

@@ -6,6 +6,7 @@
  * SIGPIPE and SIGXFSZ become errors of the call that met them. */
 #include <event2/event.h>
 #include <signal.h>
+#include "src/host/listeners.h"
 #include "src/host/say.h"
 #include "src/host/world.h"
 
@@ -81,7 +82,7 @@ reload(struct host_world *w, int sig)
 		rk_say(RK_INFO, "SIGHUP: reopened the log file %s", path);
 	w->called = true;
 	w->opt.reload(w->opt.reload_arg, w->node);
-	host_secure_look(w);
+	host_listeners_look(w);
 	if (w->told_ready)
 		host_notify("READY=1");
 }

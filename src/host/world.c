@@ -22,6 +22,7 @@
 #include "src/host/disk/freeing.h"
 #include "src/host/disk/inodes.h"
 #include "src/host/disk/writeback.h"
+#include "src/host/listeners.h"
 #include "src/host/net/porter.h"
 #include "src/host/net/watchdog.h"
 
@@ -116,7 +117,7 @@ const struct rk_world host_world_calls = {
 	.path_changed_ms = host_path_changed_ms,
 	.path_origin = host_path_origin,
 	.boot = host_boot,
-	.keys_fit = host_secure_fit,
+	.keys_fit = host_listeners_fit,
 	.work = host_work,
 	.thread_cpu_ns = host_thread_cpu_ns,
 	.work_wait = host_work_wait,
@@ -397,7 +398,7 @@ chores(struct host_world *w)
 	host_files_close_idle(w);
 	host_syncs_look(w);
 	if (w->now_ms >= host_secure_next_ms(w))
-		host_secure_look(w);
+		host_listeners_look(w);
 	if (w->now_ms >= host_tokens_next_ms(w))
 		host_tokens_look(w);
 	if (w->now_ms >= host_rates_next_ms(w))

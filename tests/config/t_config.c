@@ -4,6 +4,7 @@
 #include <check.h>
 #include "base/formats/re2.h"
 #include "src/config/config.h"
+#include "src/config/network/listeners.h"
 #include "tests/config/cases.h"
 
 static struct rk_arena arena;
@@ -822,7 +823,7 @@ START_TEST(an_invalid_default_from_another_broker_blocks_no_other_change)
 }
 END_TEST
 
-/* Connections are known by their listener's place, and the host opens none while it runs. */
+/* Connections are known by their listener's place, which only the host changes. */
 START_TEST(a_running_node_keeps_its_listeners)
 {
 	struct conf *c = with("");
@@ -839,10 +840,14 @@ START_TEST(a_running_node_keeps_its_listeners)
 	    "SSL://h:5,PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2");
 	ck_assert_uint_eq(c->listener_count, 2);
 	ck_assert_ptr_eq(c->listener[0].name, name);
-	ck_assert(rk_str_is(why, "listeners are read from server.properties at startup and cannot be changed dynamically"));
+	struct conf_listener_changes changes;
+	ck_assert_int_lt(conf_listener_changes(c, &arena, &changes).len, 0);
+	ck_assert(changes.adds == 1 && changes.removed == 0 && changes.added[0].advertised_port == 5);
 	change(c, CONF_THIS_BROKER, "listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT");
 	ck_assert_int_eq(c->listener[0].protocol, CONF_PLAINTEXT);
-	ck_assert_uint_eq(c->listeners.count, 2); /* nor do the texts say otherwise */
+	ck_assert_int_gt(conf_listener_changes(c, &arena, &changes).len, 0); /* SSL has no protocol now */
+	const struct conf_pair other = { rk_lit("message.max.bytes"), rk_lit("5") };
+	ck_assert_int_eq(conf_dynamic_check(c, CONF_THIS_BROKER, &other, 1, &arena, &why), RK_OK);
 
 	struct conf *now = with("listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT;log.retention.ms=7");
 	c->listener[0].advertised_host = "told";
@@ -931,7 +936,7 @@ START_TEST(the_sample_is_a_valid_file)
 
 	ck_assert_msg(notes.count == 0, "%s", notes.at[0].text.at);
 	ck_assert_str_eq(c->dirs.at[0], "/var/lib/rookery");
-	ck_assert_ptr_nonnull(strstr(text.at, "(needs a restart)\n#listeners="));
+	ck_assert_ptr_nonnull(strstr(text.at, "(dynamic, per broker)\n#listeners="));
 	/* A long description is wrapped between two words. */
 	ck_assert_ptr_nonnull(strstr(text.at, " If true, they are\n# acknowledged from the page cache"));
 	conf_free(c);

@@ -596,11 +596,11 @@ START_TEST(a_running_node_takes_no_demand_for_protection)
 }
 END_TEST
 
-START_TEST(a_running_node_opens_and_closes_no_listener)
+START_TEST(a_running_node_keeps_the_listeners_of_its_file)
 {
 	static const char *const asks[][2] = {
-	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2,X://127.0.0.1:3", "the listener X cannot be added while"},
-	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2", "the listener LOGIN cannot be removed while"},
+	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2,X://127.0.0.1:0", "the listener X cannot be added while"},
+	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2", "must be a subset of listeners"},
 	    {"PLAINTEXT://127.0.0.1:7,LOGIN://127.0.0.1:3,CONTROLLER://127.0.0.1:2",
 		"existing listener ListenerName(PLAINTEXT)"},
 	};
@@ -679,7 +679,7 @@ main(void)
 	tcase_add_test(t, each_demand_has_a_line_of_its_own);
 	tcase_add_test(t, what_kafka_overlooks_is_no_demand);
 	tcase_add_test(t, a_running_node_takes_no_demand_for_protection);
-	tcase_add_test(t, a_running_node_opens_and_closes_no_listener);
+	tcase_add_test(t, a_running_node_keeps_the_listeners_of_its_file);
 	suite_add_tcase(s, t);
 	SRunner *run = srunner_create(s);
 	srunner_run_all(run, CK_ENV);

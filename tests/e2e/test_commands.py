@@ -80,7 +80,7 @@ def test_server_messages(scratch, port, check):
     cli.says("server no.properties", "cannot be read: No such file")
     assert node.start()
     cli.says(f"topics --bootstrap-server {http} --list", f"{http} uses HTTP, not the Kafka protocol")
-    cli.says("server -t server.properties", "another process is using the port")
+    cli.says("server -t server.properties", "is used by the running node", status=0)
     Path("cut.json").write_text('{"partitions": [\n{"topic" "heads"}]}')
     Path("client.properties").write_text(f'security.protocol="SSL"\r\nssl.truststore.location={scratch}/cut.json\r\n', "utf-8-sig")
     cli.says(f"console-consumer -b {node.bootstrap()} --topic plain --command-config client.properties",

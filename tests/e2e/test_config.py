@@ -31,7 +31,7 @@ def test_saved_file(scratch, port, monkeypatch, check):
     check("a secret from a file is not shown", "hunter2" not in shown + rookery("server --print-config", file).require().text + node.words())
     got = tool(node, "configs --alter --entity-type brokers --entity-name 1 --add-config",
                f"listeners=[{listeners(port, 'X')}],listener.security.protocol.map=[{PROTOCOLS},X:SSL]")
-    check.says("a running node opens no listener", got, 1, "the listener X cannot be added while the node is running")
+    check.says("a running node opens no TLS listener without keys", got, 1, "ssl.keystore.location is not set")
 
 
 def test_missing_protection(scratch, port, check):

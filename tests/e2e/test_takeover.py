@@ -168,7 +168,7 @@ def test_metadata(disks, node, port, check):
     disks.restore("rookery")
     assert node.start()
     Path("other.properties").write_text(Path(node.properties).read_text().replace(f":{port}", f":{port + 2}").replace(f":{port + 1}", f":{port + 3}"))
-    check.says("a directory in use: -t refuses, though its ports are free", rookery("server -t other.properties"), 1, "is in use")
+    check.says("a directory in use: -t tests the next start", rookery("server -t other.properties"), 0, "The node is running")
 
 
 def test_give_back_to_old_release(node, check):

@@ -229,6 +229,14 @@ advise_certificate(const struct report *r)
 }
 
 static void
+advise_listener(const struct report *r)
+{
+	cmd_doctor_on(r->d, r->host, "remove the cause; systemctl reload rookery");
+	cmd_doctor_or(r->d, "closes all listeners that are not in server.properties",
+	    "configs --alter --entity-type brokers --entity-name %d --delete-config listeners", r->node);
+}
+
+static void
 advise_set_aside(const struct report *r)
 {
 	cmd_doctor_on(r->d, r->host, "find %s -name '*.cut' -o -name '*-stray'  # lists them. Recover what you need as in "
@@ -305,6 +313,7 @@ static const struct kind {
 	{ "topic_missing", advise_missing, false, true },
 	{ "controller_cloned", advise_clone, false, false },
 	{ "certificate_refused", advise_certificate, false, false },
+	{ "listener_failed", advise_listener, false, false },
 	{ "set_aside", advise_set_aside, false, false },
 	{ "requests_failing", advise_outcome, true, false },
 	{ "requests_rejected", advise_outcome, false, true },

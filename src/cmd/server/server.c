@@ -24,7 +24,8 @@ static const struct cmd_opt opts[] = {
 	"Override a config of the properties file. Can be repeated."},
     {"test", CMD_FLAG, 0, 't', 0, NULL, NULL,
 	"Check the configuration, log directories, ports, system limits and access to the object store without starting "
-	"the node. Exits with 0 if the node would start and could use its object store."},
+	"the node. Exits with 0 if the node would start and could use its object store. If the node is running, its own "
+	"locks and ports are no error."},
     {"dev", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Run a single-node development cluster without a properties file. Its data is in a temporary directory that is "
 	"deleted on exit. Metrics and the web console, with actions, are at 127.0.0.1:9644 or the next free port. When it "

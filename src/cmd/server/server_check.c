@@ -9,7 +9,7 @@
 #include "src/cmd/posix.h"
 #include "src/cmd/server/server.h"
 #include "src/config/network/addresses.h"
-#include "src/host/host.h"
+#include "src/host/listeners.h"
 #include "src/node/broker/broker.h"
 #include "storage/file.tbl"
 #include "storage/text.h"
@@ -160,12 +160,76 @@ check_dirs(struct cmd_server *s, bool thorough)
 	return rc;
 }
 
-static int
-check_port(const struct host_listen *l, const char *name)
+/* The process that has locked the metadata directory. -1: none; 0: it is in another PID namespace. */
+static pid_t
+running_node(const struct conf *c)
 {
-	if (!host_can_bind(l))
-		return 1;
-	rk_say(RK_INFO, "listener %s: %s:%d is free", name, l->host, l->port);
+	struct flock l = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+	char path[PATH_MAX];
+	int fd = snprintf(path, sizeof path, "%s/" ST_FILE_LOCK, c->metadata_dir) < (int)sizeof path
+	    ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	bool locked = fd >= 0 && fcntl(fd, F_GETLK, &l) == 0 && l.l_type != F_UNLCK;
+
+	if (fd >= 0)
+		close(fd);
+	return locked ? (pid_t)rk_max(l.l_pid, 0) : -1;
+}
+
+/* True also if this user may not see the process's descriptors. */
+static bool
+may_own_socket(pid_t pid, unsigned long inode)
+{
+	char path[40], wanted[40], target[40];
+	bool owns = false;
+
+	snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
+	snprintf(wanted, sizeof wanted, "socket:[%lu]", inode);
+	DIR *list = opendir(path);
+	if (list == NULL)
+		return true;
+	for (const struct dirent *e; !owns && (e = readdir(list)) != NULL;) {
+		ssize_t len = readlinkat(dirfd(list), e->d_name, target, sizeof target);
+		owns = len < 0 ? errno == EACCES : rk_str_is((struct rk_str){ target, (int32_t)len }, wanted);
+	}
+	closedir(list);
+	return owns;
+}
+
+static bool
+listens_on(pid_t pid, unsigned port)
+{
+	static const char *const tables[] = { "/proc/net/tcp", "/proc/net/tcp6" };
+	enum { LISTENING = 10 };
+	unsigned has, state;
+	unsigned long inode;
+	char line[300];
+	bool found = false;
+
+	for (size_t i = 0; i < rk_countof(tables); i++) {
+		FILE *f = fopen(tables[i], "re");
+		while (f != NULL && !found && fgets(line, sizeof line, f) != NULL)
+			found = sscanf(line, "%*s %*[^:]:%x %*s %x %*s %*s %*s %*s %*s %lu", &has, &state, &inode) == 3 && has == port
+			    && state == LISTENING && may_own_socket(pid, inode);
+		if (f != NULL)
+			fclose(f);
+	}
+	return found;
+}
+
+/* A restart frees the ports of the running node. The host must still be one of this machine's. */
+static int
+check_port(const struct host_listen *l, const char *name, pid_t node)
+{
+	struct host_listen any_port = *l;
+	struct host_sockets s;
+	char why[HOST_LISTENER_WHY], ignored[HOST_LISTENER_WHY];
+	bool is_free = host_try_bind(l, 0, &s, why, sizeof why);
+
+	any_port.port = 0;
+	if (!is_free && (node < 0 || !listens_on(node, l->port) || !host_try_bind(&any_port, 0, &s, ignored, sizeof ignored)))
+		return no("%s", why);
+	host_unbind(&s);
+	rk_say(RK_INFO, "listener %s: %s:%d is %s", name, l->host, l->port, is_free ? "free" : "used by the running node");
 	return 0;
 }
 
@@ -174,15 +238,16 @@ static int
 check_ports(struct cmd_server *s)
 {
 	struct conf *c = s->conf;
+	pid_t node = running_node(c);
 	struct host_settings h;
 	int rc = 0;
 
 	if (!host_settings_of(&h, c))
 		return 1;
 	for (uint32_t i = 0; i < h.options.listen_count; i++)
-		rc |= check_port(&h.listen[i], c->listener[i].name);
+		rc |= check_port(&h.listen[i], c->listener[i].name, node);
 	for (uint32_t i = 0; i < h.options.http_count; i++)
-		rc |= check_port(&h.http[i], "for metrics and health");
+		rc |= check_port(&h.http[i], "for metrics and health", node);
 	if (host_settings_secure(&h, c)) {
 		host_secure_warn(&h.secure, (int64_t)time(NULL) * 1000);
 		cmd_server_secure(s, &h.secure);

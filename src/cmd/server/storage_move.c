@@ -124,8 +124,10 @@ test_refusal(struct cmd_format *f, const struct conf *conf, struct node_disks *d
 
 	if (!node_disks_kafkas(cmd_env(), d, &found))
 		return d->why;
+	if (used != NULL) /* by this node, whose ID the directory has */
+		rk_say(RK_INFO, "The node is running, so this test is for its next start, and leaves out the metadata log.");
 	if (used != NULL || !has(f, folder, ST_FILE_METADATA_LOG))
-		return used;
+		return NULL;
 	node_takeover_old_formats(cmd_env(), d->dirs, log_old_format, NULL);
 	return node_log_would_copy(cmd_env(), conf, folder) ? NULL : read_ours(f, folder, &end, &epoch, &s);
 }

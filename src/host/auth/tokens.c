@@ -11,6 +11,7 @@
 #include "src/config/guard.h"
 #include "src/host/auth/remote.h"
 #include "src/host/auth/token.h"
+#include "src/host/listeners.h"
 #include "src/node/auth/auth.h"
 
 enum {
@@ -20,6 +21,7 @@ enum {
 	MEMORY = 1 << 20,
 	THINGS = CONF_LISTENERS + 2,
 	WORKERS = 4,
+	REMOVED = CONF_LISTENERS,
 };
 static const char bearer[] = "OAUTHBEARER";
 
@@ -27,7 +29,7 @@ struct thing {
 	struct host_task task;
 	struct host_tokens *all;
 	struct conf_listener at; /* the name of whose keys of server.properties hold */
-	uint32_t listener;       /* its place */
+	uint32_t listener;       /* its place; REMOVED: it has none any more */
 	bool own, controllers;   /* a token of ours; for whom */
 	bool busy, early;
 	int64_t next_ms, begun_ms, pause_ms;
@@ -204,7 +206,8 @@ done(void *arg, enum rk_err err)
 static bool
 wanted(const struct thing *t)
 {
-	return t->own || conf_listener_lists(t->all->world->opt.conf, &t->at, "sasl.enabled.mechanisms", bearer);
+	return t->listener != REMOVED
+	    && (t->own || conf_listener_lists(t->all->world->opt.conf, &t->at, "sasl.enabled.mechanisms", bearer));
 }
 
 /* What is to be asked: read anew each time, into memory that the worker has to itself. */
@@ -336,15 +339,14 @@ own(struct node_tokens *n, bool controllers, struct rk_str *user, const char **w
 
 /* --- the beginning and the end */
 
-static struct thing *
-add(struct host_tokens *all, const struct conf_listener *l)
+static void
+clear(struct thing *t)
 {
-	struct thing *t = &all->thing[all->count++];
-
-	rk_assert(all->count <= THINGS);
-	*t = (struct thing){ .all = all, .at = *l };
-	rk_arena_init(&t->arena, MEMORY);
-	return t;
+	rk_jwks_free(t->keys);
+	rk_jwks_free(t->fresh);
+	host_token_free(&t->mine);
+	host_token_free(&t->token);
+	rk_arena_free(&t->arena);
 }
 
 static void
@@ -370,35 +372,75 @@ has_jwks(const struct conf *c, const struct conf_listener *l)
 	return has;
 }
 
-void
-host_tokens_open(struct host_world *w)
+static bool
+start(struct host_world *w)
 {
-	const struct conf *c = w->opt.conf;
 	struct host_tokens *all = rk_new(struct host_tokens);
-	struct conf_listener to;
 
 	*all = (struct host_tokens){ .node = { keys, missed, own }, .world = w };
-	for (uint32_t i = 0; c != NULL && i < c->listener_count; i++)
-		if (conf_logs_in(&c->listener[i]) && has_jwks(c, &c->listener[i]))
-			add(all, &c->listener[i])->listener = i;
-	for (int controllers = 0; c != NULL && controllers < 2; controllers++) {
-		const char *by = conf_text(c, controllers ? "sasl.mechanism.controller.protocol"
-							     : "sasl.mechanism.inter.broker.protocol");
-		if (!conf_reaches(c, controllers, &to) || !conf_logs_in(&to) || by == NULL || strcmp(by, bearer) != 0)
-			continue;
-		struct thing *t = add(all, &to);
-		t->own = true;
-		t->controllers = controllers;
-	}
-	if (all->count == 0 || host_pool_start(&all->pool, WORKERS) != RK_OK) {
+	if (host_pool_start(&all->pool, WORKERS) != RK_OK) {
 		rk_mem_put(all);
-		return;
+		return false;
 	}
 	event_assign(&all->io, w->base, all->pool.wake_fd, EV_READ | EV_ET | EV_PERSIST, finished, all);
 	event_add(&all->io, NULL);
 	w->tokens = all;
-	host_tokens_look(w);
 	node_tokens(w->node, &all->node);
+	return true;
+}
+
+/* NULL: there is no thread or no room, so no token will be good there. */
+static struct thing *
+add(struct host_world *w, const struct conf_listener *l)
+{
+	if (w->tokens == NULL && !start(w))
+		return NULL;
+	struct host_tokens *all = w->tokens;
+	struct thing *t = all->thing;
+	while (t < all->thing + all->count && (t->listener != REMOVED || t->busy))
+		t++;
+	if (t == all->thing + THINGS)
+		return NULL;
+	if (t < all->thing + all->count)
+		clear(t);
+	else
+		all->count++;
+	*t = (struct thing){ .all = all, .at = *l };
+	rk_arena_init(&t->arena, MEMORY);
+	return t;
+}
+
+void
+host_tokens_follow(struct host_world *w, uint32_t index)
+{
+	const struct conf_listener *l = &w->opt.conf->listener[index];
+	struct thing *t = w->tokens == NULL ? NULL : keys_of(&w->tokens->node, index);
+
+	if (t != NULL)
+		t->listener = REMOVED;
+	if (!conf_listener_is_closed(l) && conf_logs_in(l) && has_jwks(w->opt.conf, l) && (t = add(w, l)) != NULL)
+		t->listener = index;
+}
+
+void
+host_tokens_open(struct host_world *w)
+{
+	const struct conf *c = w->opt.conf;
+	struct conf_listener to;
+	struct thing *t;
+
+	for (uint32_t i = 0; c != NULL && i < c->listener_count; i++)
+		host_tokens_follow(w, i);
+	for (int controllers = 0; c != NULL && controllers < 2; controllers++) {
+		const char *by = conf_text(c, controllers ? "sasl.mechanism.controller.protocol"
+							     : "sasl.mechanism.inter.broker.protocol");
+		if (!conf_reaches(c, controllers, &to) || !conf_logs_in(&to) || by == NULL || strcmp(by, bearer) != 0
+		    || (t = add(w, &to)) == NULL)
+			continue;
+		t->own = true;
+		t->controllers = controllers;
+	}
+	host_tokens_look(w);
 }
 
 void
@@ -415,14 +457,8 @@ host_tokens_stop(struct host_world *w)
 void
 host_tokens_close(struct host_world *w)
 {
-	for (uint32_t i = 0; w->tokens != NULL && i < w->tokens->count; i++) {
-		struct thing *t = &w->tokens->thing[i];
-		rk_jwks_free(t->keys);
-		rk_jwks_free(t->fresh);
-		host_token_free(&t->mine);
-		host_token_free(&t->token);
-		rk_arena_free(&t->arena);
-	}
+	for (uint32_t i = 0; w->tokens != NULL && i < w->tokens->count; i++)
+		clear(&w->tokens->thing[i]);
 	rk_mem_put(w->tokens);
 	w->tokens = NULL;
 }

@@ -8,6 +8,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include "src/host/listeners.h"
 #include "src/host/world.h"
 
 enum { PORT_TRIES = 50 };
@@ -95,20 +96,29 @@ key_of(const struct host_listen *o)
 	return o->key != NULL ? o->key : "`listeners`";
 }
 
-void
-host_say_refused(const struct host_listen *o, int error)
+static void
+explain(const struct host_listen *o, int error, char *why, size_t size)
 {
 	const char *hint = error == EADDRINUSE
 	    ? "another process is using the port (see `ss -ltnp`): stop it, or change the port in"
 	    : not_here(error) ? "this machine has no such address: correct the host in"
 	    : error == EACCES ? "ports below 1024 need privileges: choose another port in" : "check";
 
-	rk_say(RK_ERROR, "Cannot listen on %s:%u: %s; %s %s", o->host != NULL && o->host[0] != '\0' ? o->host : "*",
+	snprintf(why, size, "Cannot listen on %s:%u: %s; %s %s", o->host != NULL && o->host[0] != '\0' ? o->host : "*",
 	    o->port, strerror(error), hint, key_of(o));
 }
 
+void
+host_say_refused(const struct host_listen *o, int error)
+{
+	char why[HOST_LISTENER_WHY];
+
+	explain(o, error, why, sizeof why);
+	rk_say(RK_ERROR, "%s", why);
+}
+
 bool
-host_bind(const struct host_listen *o, int receive_bytes, struct host_sockets *s)
+host_try_bind(const struct host_listen *o, int receive_bytes, struct host_sockets *s, char *why, size_t size)
 {
 	struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE }, *list = NULL;
 	struct sockaddr_in any4 = { .sin_family = AF_INET };
@@ -119,8 +129,9 @@ host_bind(const struct host_listen *o, int receive_bytes, struct host_sockets *s
 	int error = 0, known = all ? 0 : getaddrinfo(o->host, NULL, &hints, &list);
 
 	any[0].ai_next = &any[1];
+	s->count = 0;
 	if (known != 0) {
-		rk_say(RK_ERROR, "Cannot listen on %s:%u: %s; correct the host in %s", o->host, o->port,
+		snprintf(why, size, "Cannot listen on %s:%u: %s; correct the host in %s", o->host, o->port,
 		    gai_strerror(known), key_of(o));
 		return false;
 	}
@@ -132,8 +143,19 @@ host_bind(const struct host_listen *o, int receive_bytes, struct host_sockets *s
 	if (list != NULL)
 		freeaddrinfo(list);
 	if (error != 0)
-		host_say_refused(o, error);
+		explain(o, error, why, size);
 	return error == 0;
+}
+
+bool
+host_bind(const struct host_listen *o, int receive_bytes, struct host_sockets *s)
+{
+	char why[HOST_LISTENER_WHY];
+	bool bound = host_try_bind(o, receive_bytes, s, why, sizeof why);
+
+	if (!bound)
+		rk_say(RK_ERROR, "%s", why);
+	return bound;
 }
 
 bool

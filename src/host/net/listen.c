@@ -1,4 +1,4 @@
-/* listen.c - the listeners: bound before the node starts, open when it has.
+/* listen.c - the listeners: bound before the node starts, open when it has. Others may come and go later.
  *
  * No accept error is fatal. When the process is out of descriptors, cold files are closed; when that is
  * not enough, one connection is accepted and dropped by means of a spare descriptor (so that it does not
@@ -9,6 +9,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include "src/config/config.h"
+#include "src/host/listeners.h"
 #include "src/host/net/watchdog.h"
 #include "src/host/world.h"
 #include "src/node/health.h"
@@ -219,6 +220,14 @@ host_listen_go_on(struct host_world *w)
 	}
 }
 
+static void
+take_sockets(struct host_world *w, uint32_t place, const struct host_listen *at, const struct host_sockets *s)
+{
+	for (uint32_t k = 0; k < s->count; k++)
+		w->listener[w->listeners++] = (struct host_listener){ .world = w, .fd = s->fd[k], .place = place, .index = at->index,
+			.port = s->port, .paused = true, .held = -1, .line = at->line != NULL ? at->line : &host_plain };
+}
+
 static bool
 bind_listener(struct host_world *w, uint32_t place, const struct host_listen *at)
 {
@@ -226,16 +235,14 @@ bind_listener(struct host_world *w, uint32_t place, const struct host_listen *at
 
 	if (!host_bind(at, w->opt.receive_bytes, &s))
 		return false;
-	for (uint32_t k = 0; k < s.count; k++)
-		w->listener[w->listeners++] = (struct host_listener){ .world = w, .fd = s.fd[k], .place = place, .index = at->index,
-			.port = s.port, .paused = true, .held = -1, .line = at->line != NULL ? at->line : &host_plain };
+	take_sockets(w, place, at, &s);
 	return true;
 }
 
 bool
 host_listen_bind(struct host_world *w)
 {
-	w->listener = rk_mem_get(w->opt.listen_count * HOST_ADDRESSES * sizeof *w->listener);
+	w->listener = rk_mem_get(CONF_LISTENERS * HOST_ADDRESSES * sizeof *w->listener); /* libevent points into it */
 	for (uint32_t i = 0; i < w->opt.listen_count; i++)
 		if (!bind_listener(w, i, &w->opt.listen[i]))
 			return false;
@@ -276,18 +283,82 @@ host_listen_open(struct host_world *w)
 	return true;
 }
 
+bool
+host_listen_add(struct host_world *w, const struct host_listen *at, char *why, size_t size)
+{
+	struct host_sockets s;
+
+	if (!host_try_bind(at, w->opt.receive_bytes, &s, why, size))
+		return false;
+	for (uint32_t k = 0; k < s.count; k++)
+		if (listen(s.fd[k], w->opt.backlog) != 0) {
+			snprintf(why, size, "Cannot listen on port %u: %s", s.port, strerror(errno));
+			host_unbind(&s);
+			return false;
+		}
+	host_watchdog_stop(w); /* it has a copy of the listeners, and starts again when it is next set */
+	take_sockets(w, at->index, at, &s);
+	for (struct host_listener *l = w->listener + w->listeners - s.count; l < w->listener + w->listeners; l++)
+		event_assign(&l->io, w->base, l->fd, EV_READ | EV_PERSIST, on_accept, l);
+	host_listen_go_on(w);
+	return true;
+}
+
+static void
+close_listener(struct host_listener *l)
+{
+	if (!l->paused)
+		event_del(&l->io);
+	if (l->held >= 0)
+		close(l->held);
+	close(l->fd);
+}
+
+static void
+move_listener(struct host_listener *to, struct host_listener *from)
+{
+	if (!from->paused)
+		event_del(&from->io);
+	*to = *from;
+	event_assign(&to->io, to->world->base, to->fd, EV_READ | EV_PERSIST, on_accept, to);
+	if (!to->paused)
+		event_add(&to->io, NULL);
+}
+
+static void
+close_connections(struct rk_list *conns, uint32_t index)
+{
+	rk_list_each_safe(conns, m, after) {
+		struct host_conn *c = rk_of(m, struct host_conn, lru);
+		if (!c->conn.ours && c->listener == index)
+			host_conn_kill(c, RK_DEBUG, "its listener was removed");
+	}
+}
+
+void
+host_listen_remove(struct host_world *w, uint32_t index)
+{
+	uint32_t kept = 0;
+
+	host_watchdog_stop(w);
+	for (uint32_t i = 0; i < w->listeners; i++)
+		if (w->listener[i].index == index)
+			close_listener(&w->listener[i]);
+		else if (kept++ < i)
+			move_listener(&w->listener[kept - 1], &w->listener[i]);
+	w->listeners = kept;
+	close_connections(&w->idle, index);
+	close_connections(&w->kept, index);
+	close_connections(&w->reaching, index);
+	close_connections(&w->closing, index);
+}
+
 void
 host_listen_close(struct host_world *w)
 {
 	host_watchdog_stop(w);
-	for (uint32_t i = 0; i < w->listeners; i++) {
-		struct host_listener *l = &w->listener[i];
-		if (!l->paused)
-			event_del(&l->io);
-		if (l->held >= 0)
-			close(l->held);
-		close(l->fd);
-	}
+	for (uint32_t i = 0; i < w->listeners; i++)
+		close_listener(&w->listener[i]);
 	rk_mem_put(w->listener);
 	w->listener = NULL;
 	w->listeners = 0;

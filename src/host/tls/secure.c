@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include "base/formats/metric_text.h"
 #include "src/config/guard.h"
+#include "src/host/listeners.h"
 #include "src/host/tls/succession.h"
 #include "src/node/health.h"
 
@@ -183,11 +184,11 @@ is_tls(const struct conf_listener *l)
 /* At the start there is nothing to fall back on, so a flaw is only a warning. As in Kafka, the exception is a broker
  * that could not connect to itself, because a cluster whose brokers refuse each other is noticed late. */
 static bool
-report_flaws(const struct host_secure *s, const struct conf *c, struct report *to)
+report_flaws(const struct host_secure *s, const struct host_secured *from, const struct conf *c, struct report *to)
 {
 	char why[HOST_TLS_CAUSE];
 
-	for (const struct host_secured *one = s->at; one < s->at + s->count; one++) {
+	for (const struct host_secured *one = from; one < s->at + s->count; one++) {
 		enum host_flaw flaw = host_first_flaw(s, one, c, why);
 		const char *host = host_verified_name(one, c);
 		if (flaw != HOST_NO_FLAW && flaw != HOST_EXPIRED && flaw != HOST_WRONG_NAME) /* those have their own lines */
@@ -198,7 +199,7 @@ report_flaws(const struct host_secure *s, const struct conf *c, struct report *t
 			    "advertised.listeners.", one->listener, host);
 	}
 	struct conf_listener l;
-	for (const struct host_secured *one = s->at; one < s->at + s->count && conf_reaches(c, false, &l); one++)
+	for (const struct host_secured *one = from; one < s->at + s->count && conf_reaches(c, false, &l); one++)
 		if (strcmp(one->listener, l.name) == 0 && host_has_flaw(s, one, c, HOST_NO_HANDSHAKE, why)) {
 			report(to, RK_ERROR, "Brokers could not connect to each other with the TLS configuration of listener %s: %s",
 			    one->listener, why);
@@ -229,7 +230,7 @@ add_all(struct host_settings *s, const struct conf *c, struct report *out)
 			return false;
 		s->options.line[to] = &all->at[all->count - 1].tls->line;
 	}
-	return report_flaws(all, c, out);
+	return report_flaws(all, all->at, c, out);
 }
 
 bool
@@ -254,6 +255,56 @@ host_settings_free(struct host_settings *s)
 {
 	while (s->secure.count > 0)
 		host_tls_free(s->secure.at[--s->secure.count].tls);
+}
+
+struct capture {
+	char *why;
+	size_t size;
+	bool warns;
+};
+
+static void
+capture_error(void *arg, enum rk_level level, const char *line)
+{
+	const struct capture *to = arg;
+
+	if (level >= RK_ERROR)
+		snprintf(to->why, to->size, "%s", line);
+	else if (to->warns)
+		rk_say(level, "%s", line);
+}
+
+const struct host_line *
+host_secure_add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, bool warns, char *why,
+    size_t size)
+{
+	struct report to = { .conf = c, .sink = capture_error, .arg = &(struct capture){ why, size, warns } };
+
+	if (!add(s, c, l, false, &to))
+		return NULL;
+	(void)report_flaws(s, &s->at[s->count - 1], c, &to);
+	return &s->at[s->count - 1].tls->line;
+}
+
+void
+host_secure_drop(struct host_secure *s, const char *listener)
+{
+	for (uint32_t i = s->count; i-- > 0;) {
+		if (s->at[i].dials || strcmp(s->at[i].listener, listener) != 0)
+			continue;
+		host_tls_free(s->at[i].tls);
+		s->at[i] = s->at[--s->count];
+		s->status[i] = s->status[s->count];
+	}
+}
+
+static bool
+is_removed(const struct conf *c, const struct host_secured *one)
+{
+	for (const struct conf_listener *l = c->listener; l < c->listener + c->listener_count; l++)
+		if (conf_listener_is_closed(l) && strcmp(l->name, one->listener) == 0)
+			return true;
+	return false;
 }
 
 /* Not before the node has served, because it starts with the stores of its file and then finds its dynamic configs. Nor
@@ -283,7 +334,7 @@ propose(const struct host_world *w, const struct conf *c, bool again, struct rep
 		next[i] = (struct host_successor){ .stamp = stamp_of(&r) };
 		if (next[i].stamp == s->at[i].stamp)
 			r.warn = NULL; /* its warnings have been logged */
-		if (next[i].stamp == s->at[i].stamp && !(again && s->at[i].refused))
+		if ((next[i].stamp == s->at[i].stamp && !(again && s->at[i].refused)) || is_removed(c, &s->at[i]))
 			continue;
 		next[i].tls = host_tls_new(&r, next[i].why, sizeof next[i].why);
 		next[i].refused = next[i].tls == NULL;
@@ -356,9 +407,9 @@ host_secure_look(struct host_world *w)
 	struct report to = { .conf = w->opt.conf };
 	struct host_successor next[HOST_SECURED_MAX];
 
-	if (s == NULL || s->count == 0 || w->opt.conf == NULL)
+	if (s == NULL || w->opt.conf == NULL)
 		return;
-	s->look_ms = w->now_ms + LOOK_MS;
+	s->look_ms = s->count == 0 ? INT64_MAX : w->now_ms + LOOK_MS;
 	s->changes = w->opt.conf->changes;
 	propose(w, w->opt.conf, true, &to, next);
 	for (uint32_t i = 0; i < s->count; i++) {
@@ -383,7 +434,7 @@ host_secure_next_ms(const struct host_world *w)
 {
 	const struct host_secure *s = w->opt.secure;
 
-	if (s == NULL || s->count == 0 || w->opt.conf == NULL)
+	if (s == NULL || w->opt.conf == NULL)
 		return INT64_MAX;
 	return s->changes != w->opt.conf->changes ? 0 : s->look_ms;
 }

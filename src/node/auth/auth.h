@@ -13,6 +13,9 @@ struct rk_out;
 
 /* --- who a new connection is (who.c) */
 bool node_who_open(struct node *); /* false: a rule for names is wrong, which was said */
+/* Replaces *subjects with the rules of one listener, or with NULL if it needs none. False: why tells. */
+struct access_subjects;
+bool node_who_read(const struct conf *, uint32_t listener, struct access_subjects **subjects, char *why, size_t size);
 void node_who_close(struct node *);
 /* Held once. NULL: its certificate makes no user here, which was said; it is not to be served. */
 struct access_who *node_who(struct node *, const struct rk_conn *, uint32_t listener);
@@ -34,6 +37,9 @@ void node_delegated_free(struct node *);
 /* Reads the rules for users' names of all listeners that Kerberos's clients come to. False: a rule is wrong, or there
  * is no key, which was said. */
 rk_must_use bool node_tickets_open(struct node *);
+struct access_locals;
+bool node_tickets_read(struct rk_env *, const struct conf *, uint32_t listener, struct access_locals **, char *why,
+    size_t size); /* as node_who_read; it also looks for the key */
 void node_tickets_close(struct node *);
 
 struct node_ticket;

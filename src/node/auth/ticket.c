@@ -72,56 +72,66 @@ takes_tickets(const struct conf *c, const struct conf_listener *l)
 	return conf_logs_in(l) && conf_listener_lists(c, l, "sasl.enabled.mechanisms", access_mechanism_name(ACCESS_GSSAPI));
 }
 
-/* The rules of a listener; NULL: they are wrong, or there is no key, which was said. */
-static struct access_locals *
-open_one(struct rk_env *e, const struct conf *c, const struct conf_listener *l)
+bool
+node_tickets_read(struct rk_env *e, const struct conf *c, uint32_t listener, struct access_locals **names, char *why,
+    size_t size)
 {
+	const struct conf_listener *l = &c->listener[listener];
 	const char *text = conf_listener_value(c, l, NULL, "sasl.kerberos.principal.to.local.rules");
-	struct access_locals *names;
 	struct rk_gss_rules r;
 	struct rk_arena a;
 	struct rk_str wrong;
-	char why[400];
+	char cause[400];
 
+	access_locals_free(*names);
+	*names = NULL;
+	if (!takes_tickets(c, l))
+		return true;
 	rk_arena_init(&a, MEMORY);
-	names = access_locals_new(rk_str_of(text == NULL ? "DEFAULT" : text), &a, &wrong);
+	*names = access_locals_new(rk_str_of(text == NULL ? "DEFAULT" : text), &a, &wrong);
 	rules(c, l->name, NULL, &a, &r);
-	if (names == NULL) {
-		rk_say(RK_ERROR, "Invalid sasl.kerberos.principal.to.local.rules of listener %s: %.*s",
-		    l->name, wrong.len, wrong.at);
-	} else if (e->world->gss_look != NULL && !e->world->gss_look(e, &r, why, sizeof why)) {
-		rk_say(RK_ERROR, "Listener %s cannot authenticate clients with GSSAPI (Kerberos), which "
-		    "sasl.enabled.mechanisms enables by default: %s", l->name, why);
-		access_locals_free(names);
-		names = NULL;
+	if (*names == NULL) {
+		snprintf(why, size, "Invalid sasl.kerberos.principal.to.local.rules of listener %s: %.*s", l->name, wrong.len,
+		    wrong.at);
+	} else if (e->world->gss_look != NULL && !e->world->gss_look(e, &r, cause, sizeof cause)) {
+		snprintf(why, size, "Listener %s cannot authenticate clients with GSSAPI (Kerberos), which "
+		    "sasl.enabled.mechanisms enables by default: %s", l->name, cause);
+		access_locals_free(*names);
+		*names = NULL;
 	}
 	rk_arena_free(&a);
-	return names;
+	return *names != NULL;
+}
+
+static bool
+read_or_log(struct rk_env *e, const struct conf *c, uint32_t listener, struct access_locals **names)
+{
+	char why[1000];
+	bool good = node_tickets_read(e, c, listener, names, why, sizeof why);
+
+	if (!good)
+		rk_say(RK_ERROR, "%s", why);
+	return good;
 }
 
 bool
 node_tickets_look(struct rk_env *e, const struct conf *c)
 {
+	struct access_locals *names = NULL;
 	bool good = true;
 
-	for (uint32_t i = 0; i < c->listener_count; i++) {
-		if (!takes_tickets(c, &c->listener[i]))
-			continue;
-		struct access_locals *names = open_one(e, c, &c->listener[i]);
-		good = good && names != NULL;
-		access_locals_free(names);
-	}
+	for (uint32_t i = 0; i < c->listener_count; i++)
+		good = read_or_log(e, c, i, &names) && good;
+	access_locals_free(names);
 	return good;
 }
 
 bool
 node_tickets_open(struct node *n)
 {
-	for (uint32_t i = 0; i < n->conf->listener_count; i++) {
-		const struct conf_listener *l = &n->conf->listener[i];
-		if (takes_tickets(n->conf, l) && (n->locals[i] = open_one(n->env, n->conf, l)) == NULL)
+	for (uint32_t i = 0; i < n->conf->listener_count; i++)
+		if (!read_or_log(n->env, n->conf, i, &n->locals[i]))
 			return false;
-	}
 	return true;
 }
 

@@ -9,26 +9,36 @@
 enum { MEMORY = 256 << 10 };
 
 bool
+node_who_read(const struct conf *c, uint32_t listener, struct access_subjects **subjects, char *why, size_t size)
+{
+	const struct conf_listener *l = &c->listener[listener];
+	const char *rules = conf_listener_value(c, l, NULL, "ssl.principal.mapping.rules");
+	struct rk_arena a;
+	struct rk_str wrong;
+
+	access_subjects_free(*subjects);
+	*subjects = NULL;
+	if (l->protocol != CONF_SSL)
+		return true;
+	rk_arena_init(&a, MEMORY);
+	*subjects = access_subjects_new(rk_str_of(rules == NULL ? "DEFAULT" : rules), &a, &wrong);
+	if (*subjects == NULL)
+		snprintf(why, size, "Invalid ssl.principal.mapping.rules of listener %s: %.*s", l->name, wrong.len, wrong.at);
+	rk_arena_free(&a);
+	return *subjects != NULL;
+}
+
+bool
 node_who_open(struct node *n)
 {
-	struct rk_arena a;
-	struct rk_str why;
-	bool good = true;
+	char why[1000];
 
-	rk_arena_init(&a, MEMORY);
-	for (uint32_t i = 0; i < n->conf->listener_count && good; i++) {
-		const struct conf_listener *l = &n->conf->listener[i];
-		if (l->protocol != CONF_SSL)
-			continue;
-		const char *rules = conf_listener_value(n->conf, l, NULL, "ssl.principal.mapping.rules");
-		n->subjects[i] = access_subjects_new(rk_str_of(rules == NULL ? "DEFAULT" : rules), &a, &why);
-		good = n->subjects[i] != NULL;
-		if (!good)
-			rk_say(RK_ERROR, "Invalid ssl.principal.mapping.rules of listener %s: %.*s",
-			    l->name, why.len, why.at);
-	}
-	rk_arena_free(&a);
-	return good;
+	for (uint32_t i = 0; i < n->conf->listener_count; i++)
+		if (!node_who_read(n->conf, i, &n->subjects[i], why, sizeof why)) {
+			rk_say(RK_ERROR, "%s", why);
+			return false;
+		}
+	return true;
 }
 
 void

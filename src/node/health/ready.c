@@ -2,6 +2,7 @@
  *
  * A load balancer removes a node that is not ready, and many failures hit all nodes at once. A node that still serves
  * some partition, or has a listener that works, therefore stays ready. */
+#include "src/config/network/listeners.h"
 #include "src/core/lease.h"
 #include "src/core/problems.h"
 #include "src/node/health/state.h"
@@ -80,7 +81,7 @@ all_certificates_expired(struct node_health *h)
 	const char *name = NULL;
 
 	for (const struct conf_listener *l = c->listener; l < c->listener + c->listener_count; l++) {
-		if (l->is_controller && c->is_broker)
+		if ((l->is_controller && c->is_broker) || conf_listener_is_closed(l))
 			continue;
 		if (!expired(h->node, l))
 			return false;

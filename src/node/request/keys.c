@@ -1,4 +1,4 @@
-/* keys.c - keys for TLS that an admin's request brings, tried before anything is written down.
+/* keys.c - keys for TLS and listeners that an admin's request brings, tried before anything is written down.
  *
  * The broker they are for is the one that is asked, and the only one that has the files. So it looks here, on the way
  * to the active controller, as Kafka's brokers do: what it cannot use is refused, and what it has stays. A request with
@@ -7,13 +7,17 @@
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
+#include "src/access/authn/local.h"
+#include "src/access/authn/subject.h"
 #include "src/api/may.h"
 #include "src/config/guard.h"
 #include "src/config/identity/oauth.h"
+#include "src/config/network/listeners.h"
+#include "src/node/auth/auth.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 
-enum { OF_BROKER = 4, DELETE = 1, OAUTH_PAIRS_MAX = 1000 };
+enum { OF_BROKER = 4, SET = 0, DELETE = 1, OAUTH_PAIRS_MAX = 1000 };
 
 /* A separate controller cannot check OAuth settings, because it does not have this broker's listeners. */
 static struct rk_str
@@ -25,6 +29,31 @@ oauth_refusal(const struct conf *c, const struct conf_pair *p, uint32_t count, b
 	const char *fault = conf_oauth_new_fault(c, with, a);
 	conf_free(with);
 	return rk_str_of(fault);
+}
+
+static bool
+has_new_listener(const struct node *n, const struct conf *with)
+{
+	for (uint32_t i = 0; i < with->listener_count; i++)
+		if (conf_listener_is_new(n->conf, with, i))
+			return true;
+	return false;
+}
+
+static struct rk_str
+principals_refusal(struct node *n, const struct conf *with, struct rk_arena *a)
+{
+	struct access_subjects *subjects = NULL;
+	struct access_locals *locals = NULL;
+	char why[1000];
+	bool good = true;
+
+	for (uint32_t i = 0; i < with->listener_count && good; i++)
+		good = !conf_listener_is_new(n->conf, with, i) || (node_who_read(with, i, &subjects, why, sizeof why)
+		    && node_tickets_read(n->env, with, i, &locals, why, sizeof why));
+	access_subjects_free(subjects);
+	access_locals_free(locals);
+	return good ? RK_STR_NULL : rk_arena_str(a, rk_str_of(why));
 }
 
 /* Null: they are good, or the handler is to say what is wrong. */
@@ -41,7 +70,9 @@ tried(struct node_call *k, const struct conf_pair *p, uint32_t count, bool whole
 	if ((why = conf_unresolved(n->conf, p, count, a)).len >= 0)
 		return why;
 	struct conf *with = conf_changed(n->conf, p, count, whole, a);
-	why = n->env->world->keys_fit(n->env, with, a);
+	bool adds = has_new_listener(n, with);
+	if ((why = n->env->world->keys_fit(n->env, with, a)).len < 0)
+		why = principals_refusal(n, with, a);
 	if (why.len >= 0) {
 		rk_str_copy(text, sizeof text, why);
 		conf_conceal(with, text, sizeof text);
@@ -50,6 +81,8 @@ tried(struct node_call *k, const struct conf_pair *p, uint32_t count, bool whole
 	conf_free(with);
 	if (why.len < 0)
 		return why;
+	if (adds)
+		return rk_arena_print(a, "The listeners cannot be changed: %.*s", why.len, why.at);
 	rk_say(RK_WARN, "Rejected the TLS configuration change by %.*s from %s; the current keystore and truststore "
 	    "stay in use: %.*s", k->api.who->principal.len,
 	    k->api.who->principal.at, k->api.who->peer, why.len, why.at);
@@ -64,7 +97,21 @@ is_own(const struct node *n, int8_t type, struct rk_str name)
 	return type == OF_BROKER && name.len > 0 && rk_str_int(name, &id) && id == n->conf->node_id;
 }
 
-#define LOOK(q, a, whole, deletes)                                                                             \
+/* Null: the key is deleted. */
+static struct rk_str
+value_after(struct node_call *k, int8_t operation, struct rk_str name, struct rk_str value)
+{
+	const struct conf *c = k->node->conf;
+	struct rk_str list, why;
+
+	if ((operation == CONF_APPEND || operation == CONF_SUBTRACT) && rk_str_is(name, "listeners") && value.len >= 0
+	    && conf_edit(c, CONF_BROKERS, (enum conf_edit)operation, name, rk_str_of(conf_text(c, "listeners")), value,
+	    &k->api.arena, &list, &why) == RK_OK)
+		return list;
+	return operation == DELETE ? RK_STR_NULL : value;
+}
+
+#define LOOK(q, a, whole, operation)                                                                           \
 	struct rk_str why = RK_STR_NULL;                                                                       \
 	for (int32_t i = 0; i < (q)->resources.len && why.len < 0; i++) {                                      \
 		int32_t n = rk_max((q)->resources.at[i].configs.len, 0);                                       \
@@ -75,7 +122,8 @@ is_own(const struct node *n, int8_t type, struct rk_str name)
 			continue;                                                                              \
 		for (int32_t m = 0; m < n; m++)                                                                \
 			p[m] = (struct conf_pair){ (q)->resources.at[i].configs.at[m].name,                    \
-				deletes ? RK_STR_NULL : (q)->resources.at[i].configs.at[m].value };            \
+				value_after(k, operation, (q)->resources.at[i].configs.at[m].name,             \
+				    (q)->resources.at[i].configs.at[m].value) };                               \
 		why = tried(k, p, (uint32_t)n, whole);                                                         \
 	}                                                                                                      \
 	if (why.len < 0)                                                                                       \
@@ -93,14 +141,14 @@ is_own(const struct node *n, int8_t type, struct rk_str name)
 static bool
 old_way(struct node_call *k, const struct kp_alter_configs_req *q, struct kp_alter_configs_res *a)
 {
-	LOOK(q, a, true, false);
+	LOOK(q, a, true, SET);
 }
 
 static bool
 new_way(struct node_call *k, const struct kp_incremental_alter_configs_req *q,
     struct kp_incremental_alter_configs_res *a)
 {
-	LOOK(q, a, false, (q)->resources.at[i].configs.at[m].config_operation == DELETE);
+	LOOK(q, a, false, (q)->resources.at[i].configs.at[m].config_operation);
 }
 
 bool

@@ -67,6 +67,28 @@ def test_answers(kind, start_node, start_kafka_node, scratch, check, record=""):
     check.equal(f"{len(got)} answers are Kafka's", [(a, b) for a, b in zip(got, read(RECORDED).splitlines(), strict=True) if a != b], [])
 
 
+def test_added_listener(start_node, scratch, check):
+    """The node has needed no keys before."""
+    def change(*arguments):
+        rookery(f"configs --bootstrap-server {node.bootstrap()} --alter --entity-type brokers --entity-name 1", *arguments).require()
+
+    def lists(**claims):
+        write("client", "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", *token_file(**claims))
+        return rookery(f"topics --list --bootstrap-server 127.0.0.1:{SASL} --command-config client").status == 0
+
+    node = start_node()
+    own = "sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer=https://issuer", f"sasl.oauthbearer.jwks.endpoint.url=file://{scratch}/jwks.json"
+    write("added", *(line for line in listeners(PORT, SASL="SASL_PLAINTEXT").splitlines() if line.startswith("listener")),
+          "listener.name.sasl.sasl.enabled.mechanisms=OAUTHBEARER", *(f"listener.name.sasl.oauthbearer.{line}" for line in own))
+    for time_ in "first", "second":
+        change("--add-config-file", "added")
+        check(f"a token is accepted on a listener that is added for the {time_} time", until(lists, 30))
+        check("but not one for another audience", not lists(aud="other"))
+        change("--delete-config", "listeners")
+        assert until(lambda: not lists())
+    check.equal("a clean stop", node.stop(), 0)
+
+
 def token_file(how="rsa/RS256", **claims):
     """Writes a token, and returns the config lines of a client that reads it."""
     write("token", oauth.token(".", how, **claims))

@@ -250,3 +250,33 @@ def test_interruptions(hosts, check):
     copy(*hosts)
     check.says("the end is confirmed", rookery(rotate), 0, "The CA is rotated")
     check.equal("the administrator reaches all brokers", brokers(), 3)
+
+
+def test_external_listener(hosts, check):
+    """The manual's command on every broker, with the ports of this cluster and a name that resolves."""
+    command = re.search(r"^rookery (configs \$admin --alter --entity-type brokers.*?'\n)", MANUAL, re.M | re.S)[1]
+    command = command.replace("\\\n", "").replace("$admin", "").replace("kafka.example.com", "127.0.0.2")
+    external = f"127.0.0.2:{PORTS[0] + 3}"
+    load = Load()
+    rookery("security init secure --add-name 127.0.0.2 --hosts", ",".join(f"localhost:{port}" for port in PORTS)).require()
+    rookery("security renew secure --install", INSTALL).require()
+    for h in hosts:
+        line = command.replace("--entity-name 1", f"--entity-name {h.id}")
+        line = re.sub(r"//:(909[234])", r"//localhost:\1", line)
+        check.says(f"broker {h.id} gets the listener", admin(re.sub(r"909(\d)", lambda m: str(h.port + int(m[1]) - 2), line)), 0)
+
+    def reachable():
+        return count("127.0.0.2:.* is reachable$", admin(f"security check {external}").text)
+
+    def consumed():
+        return Result("kcat", "-F", "alice/librdkafka.conf", "-b", external, *"-t orders -C -o beginning -c 1 -q".split(), timeout=60).out
+
+    check.eventually("all brokers advertise it", reachable, 3)
+    check("kcat consumes through it", consumed() != "")
+    check.says("its certificate is renewed with the others", rookery("security renew secure --install", INSTALL), 0)
+    hosts[0].stop()
+    hosts[0].start()
+    check.eventually("it is back after a restart", reachable, 3)
+    admin("configs --alter --entity-type brokers --entity-name 3 --delete-config listeners").require()
+    check.eventually("a broker that removes it no longer advertises it", reachable, 2)
+    load.finish(check)

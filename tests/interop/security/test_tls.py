@@ -190,9 +190,7 @@ def goes_on(check, seconds):
 
 
 def test_rotation(node, check):
-    node.stop()  # -t also tries the ports
     check.says("-t finds nothing wrong", rookery("server -t", node.properties), 0)
-    assert node.start(), node.words()
     with ThreadPoolExecutor() as pool:
         clients = pool.submit(goes_on, check, 12)
         time.sleep(3)
