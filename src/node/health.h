@@ -19,7 +19,8 @@ void node_health_set_host(struct node *, struct node_health_host);
 /* Reports these stores in DescribeProblems, and each refusal as a problem. The array must outlive the node. */
 struct conf_tls_status;
 void node_health_set_tls(struct node *, const struct conf_tls_status *, uint32_t count);
-/* When another node last denied a request of this node; 0: never. */
+bool node_health_has_served(const struct node *); /* it has been ready at some time */
+/* When a controller last denied a request of this node; 0: never. */
 int64_t node_health_denied_ms(const struct node *);
 
 /* NULL if the node serves clients, otherwise the reason, valid until the next call. node_why covers only the startup

@@ -223,7 +223,7 @@ START_TEST(a_lost_key_is_not_replaced)
 	ck_assert_int_eq(unlink("made/ca.pem") | unlink("made/a/node.pem"), 0);
 	ck_assert_int_eq(init("a"), 1);
 	ck_assert_ptr_nonnull(strstr(complaint, "made/ca.key is missing"));
-	ck_assert_int_eq(unlink("made/cluster.properties"), 0);
+	ck_assert_int_eq(unlink("made/cluster.properties") | rename("made/admin", "safe"), 0);
 	ck_assert_int_eq(init("a"), 1);
 	ck_assert_ptr_nonnull(strstr(complaint, "made/cluster.properties is missing"));
 	ck_assert(access("made/ca.pem", F_OK) != 0 && access("made/a/node.pem", F_OK) != 0);

@@ -10,6 +10,8 @@ void page_ask(struct page *p, const struct page_question *q) { (void)p; (void)q;
 void page_close(struct page *p) { (void)p; abort(); }
 
 void node_health_set_host(struct node *n, struct node_health_host h) { (void)n; (void)h; }
+bool no_page_starting;
+bool node_health_has_served(const struct node *n) { (void)n; return !no_page_starting; }
 int64_t no_page_denied_ms;
 int64_t node_health_denied_ms(const struct node *n) { (void)n; return no_page_denied_ms; }
 void node_health_set_tls(struct node *n, const struct conf_tls_status *s, uint32_t k) { (void)n; (void)s; (void)k; }

@@ -9,6 +9,7 @@ static struct host_settings h;
 static struct host_options options;
 static const char *store, *subjects = "ssl.allow.dn.changes=false";
 extern int64_t no_page_denied_ms;
+extern bool no_page_starting;
 static char text[8][300];
 
 static struct conf *
@@ -162,7 +163,8 @@ running(const char *more, bool serving)
 {
 	static struct host_world w;
 
-	w = (struct host_world){ .opt.secure = &h.secure, .opt.conf = configured(more), .now_ms = 1000, .serving = serving };
+	w = (struct host_world){ .opt.secure = &h.secure, .opt.conf = configured(more), .now_ms = 1000 };
+	no_page_starting = !serving;
 	rk_list_init(&w.kept);
 	rk_list_init(&w.reaching);
 	ck_assert(host_settings_of(&h, w.opt.conf) && host_settings_secure(&h, w.opt.conf));
@@ -275,7 +277,7 @@ trust(const struct id *one, const struct id *other)
 	ck_assert(f != NULL && PEM_write_X509(f, one->cert) == 1 && PEM_write_X509(f, other->cert) == 1 && fclose(f) == 0);
 }
 
-START_TEST(another_authority_needs_a_trust_store_with_both)
+START_TEST(another_authority_must_be_in_the_trust_store)
 {
 	struct id next = id_new("CN=next", NULL, 0, 100, NULL), renewed = id_new("CN=first", NAMES, 0, 9, &next);
 	struct host_world *w = running("ssl.client.auth=required", true);
@@ -283,9 +285,12 @@ START_TEST(another_authority_needs_a_trust_store_with_both)
 	trust(&next, &next);
 	host_secure_look(w);
 	ck_assert_ptr_nonnull(strstr(h.secure.status[0].refusal, "not in the trust store"));
-	REFUSED(w, renewed, "first let all nodes trust both authorities");
-	trust(&authority, &next);
-	ck_assert_str_eq(reloaded(w, renewed), "");
+	put(id_file(&renewed, true));
+	struct rk_arena a;
+	rk_arena_init(&a, 1 << 20);
+	ck_assert_int_gt(host_secure_fit(&w->env, w->opt.conf, &a).len, 0); /* a request cannot change both at once */
+	rk_arena_free(&a);
+	ck_assert_str_eq(reloaded(w, renewed), ""); /* files can, as a Kubernetes Secret does */
 	end(w);
 	ids_end();
 }
@@ -412,7 +417,7 @@ main(void)
 	tcase_add_test(t, a_dynamic_change_acts_at_once);
 	tcase_add_test(t, a_worse_certificate_replaces_the_working_one_nowhere);
 	tcase_add_test(t, a_certificate_that_does_not_work_can_be_corrected);
-	tcase_add_test(t, another_authority_needs_a_trust_store_with_both);
+	tcase_add_test(t, another_authority_must_be_in_the_trust_store);
 	tcase_add_test(t, a_new_certificate_keeps_the_names_of_the_old_one);
 	tcase_add_test(t, every_listener_has_its_own_rules);
 	tcase_add_test(t, a_certificate_for_another_name_is_told_before_anybody_refuses_it);

@@ -21,6 +21,7 @@ struct cmd_goal {
 	bool certificate;       /* each node of the directory has its node.pem */
 	bool trust;             /* every node of the cluster has ca.pem */
 	const char *old_issuer; /* no listener, not even one for clients, has a certificate from it; NULL: any */
+	const char *old_ca, *new_ca; /* if the administrator's configs trust the first, also the second; NULL: any */
 };
 enum cmd_rollout {
 	CMD_IN_EFFECT,

@@ -35,7 +35,7 @@ static const struct cmd_opt opts[] = {
     {"install", CMD_TEXT, 0, 0, IN_JOBS, "COMMAND", NULL,
 	"A shell command that copies $NODE_DIR/node.pem and $NODE_DIR/ca.pem to the node $NODE_ID on $NODE_HOST. Without "
 	"it, the command stops after each step and lists the files to copy."},
-    {"client", CMD_TEXT, CMD_REPEAT, 0, IN_JOBS, "PATH", NULL,
+    {"client", CMD_TEXT, CMD_REPEAT, 0, IN_ROTATE, "PATH", NULL,
 	"Also update the trusted CAs in this directory from add-user, or in this copy of a client.properties."},
     {"clients-updated", CMD_FLAG, 0, 0, IN_ROTATE, NULL, NULL,
 	"Confirm that all clients trust the new CA, so that the nodes may get certificates from it."},

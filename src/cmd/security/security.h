@@ -27,6 +27,10 @@ char *cmd_authority_text(const struct cmd_authority *, bool key);
  * client's. NULL: the names are none. */
 char *cmd_authority_issue(
     const struct cmd_authority *, const char *name, const char *unit, const char *names, int days);
+/* The certificates of trusted (NULL: none) and add, without those of drop (NULL: none). NULL: trusted is not PEM. */
+char *cmd_trust_edit(const char *trusted, const char *add, const char *drop);
+/* Whether client configs have a trust store with one of these certificates. */
+bool cmd_trust_includes(const struct cmd_props *, const char *pem);
 /* The names of the certificate in that file, as "a, 10.0.0.1"; "" if it cannot be read. Returns to. */
 char *cmd_certificate_names(const char *path, char *to, size_t size);
 
@@ -38,8 +42,10 @@ enum cmd_written cmd_security_write(const char *folder, const char *name, int mo
 /* Both are atomic and durable. A replaced file keeps its mode and owner. CMD_THERE: it has this text already. */
 enum cmd_written cmd_security_replace(const char *path, int mode, const char *text, char *why, size_t size);
 bool cmd_security_rename(const char *from, const char *to, char *why, size_t size);
-/* Makes the settings in a folder, or one properties file of that kind, trust exactly these authorities (PEM). */
-bool cmd_security_retrust(const char *path, const char *trusted, char *why, size_t size);
+/* Applies cmd_trust_edit to a PEM file, which is created if it is missing. */
+enum cmd_written cmd_security_retrust_pem(const char *path, const char *add, const char *drop, char *why, size_t size);
+/* The same for the settings in a folder, or for one properties file of that kind. */
+bool cmd_security_retrust(const char *path, const char *add, const char *drop, char *why, size_t size);
 /* Whether a folder has any such settings; path is one of them. */
 bool cmd_security_settings_in(const char *folder, char *path, size_t size);
 /* How somebody reaches the cluster. */

@@ -122,6 +122,60 @@ cmd_authority_free(struct cmd_authority *a)
 	*a = (struct cmd_authority){ 0 };
 }
 
+static bool
+contains(const struct host_keystore *s, const X509 *x)
+{
+	for (int i = 0; i < sk_X509_num(s->cert); i++)
+		if (X509_cmp(sk_X509_value(s->cert, i), x) == 0)
+			return true;
+	return false;
+}
+
+char *
+cmd_trust_edit(const char *trusted, const char *add, const char *drop)
+{
+	struct host_keystore has = { 0 }, more = { 0 }, less = { 0 };
+	char why[300], *text, *result = NULL;
+	BIO *b = BIO_new(BIO_s_mem());
+
+	if ((trusted == NULL || host_truststore_text(&has, trusted, why, sizeof why))
+	    && host_truststore_text(&more, add, why, sizeof why)
+	    && (drop == NULL || host_truststore_text(&less, drop, why, sizeof why))) {
+		for (int i = 0; i < sk_X509_num(has.cert); i++)
+			rk_assert(contains(&less, sk_X509_value(has.cert, i)) || PEM_write_bio_X509(b, sk_X509_value(has.cert, i)) == 1);
+		for (int i = 0; i < sk_X509_num(more.cert); i++) {
+			X509 *x = sk_X509_value(more.cert, i);
+			rk_assert(contains(&has, x) || contains(&less, x) || PEM_write_bio_X509(b, x) == 1);
+		}
+		long len = BIO_get_mem_data(b, &text);
+		result = len > 0 ? rk_mem_str(text, (size_t)len) : NULL;
+	}
+	BIO_free(b);
+	host_keystore_free(&has);
+	host_keystore_free(&more);
+	host_keystore_free(&less);
+	return result;
+}
+
+bool
+cmd_trust_includes(const struct cmd_props *p, const char *pem)
+{
+	const char *text = cmd_props_get(p, "ssl.truststore.certificates"), *path = cmd_props_get(p,
+	    "ssl.truststore.location");
+	struct host_keystore has = { 0 }, wanted = { 0 };
+	char why[300];
+	bool found = false;
+
+	if ((text != NULL ? host_truststore_text(&has, text, why, sizeof why) : path != NULL
+	    && host_truststore_read(&has, path, cmd_props_get(p, "ssl.truststore.password"), why, sizeof why))
+	    && host_truststore_text(&wanted, pem, why, sizeof why))
+		for (int i = 0; i < sk_X509_num(wanted.cert); i++)
+			found |= contains(&has, sk_X509_value(wanted.cert, i));
+	host_keystore_free(&has);
+	host_keystore_free(&wanted);
+	return found;
+}
+
 char *
 cmd_certificate_names(const char *path, char *to, size_t size)
 {

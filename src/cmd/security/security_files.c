@@ -62,11 +62,34 @@ cmd_security_rename(const char *from, const char *to, char *why, size_t size)
 	return good;
 }
 
+/* The directory may be another user's, so the owner is set through the descriptor. old: NULL if there is no file
+ * yet. */
+static bool
+write_like(const char *path, const struct stat *old, int mode, const char *text)
+{
+	size_t len = strlen(text);
+
+	(void)unlink(path);
+	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, old != NULL ? SECRET : mode);
+	if (fd < 0)
+		return false;
+	errno = ENOSPC; /* of a short write */
+	bool good = write(fd, text, len) == (ssize_t)len
+	    && (old == NULL || (fchown(fd, old->st_uid, old->st_gid) == 0 && fchmod(fd, old->st_mode & 0777) == 0))
+	    && fsync(fd) == 0;
+	int error = errno;
+	close(fd);
+	if (!good)
+		(void)unlink(path);
+	errno = error;
+	return good;
+}
+
 enum cmd_written
 cmd_security_replace(const char *path, int mode, const char *text, char *why, size_t size)
 {
-	char real[PATH_MAX], folder[PATH_MAX], name[PATH_MAX + 8];
-	struct stat st;
+	char real[PATH_MAX], name[PATH_MAX + 8];
+	struct stat st, link;
 	size_t len;
 	char *old = host_read_all(path, &len);
 	bool same = old != NULL && len == strlen(text) && memcmp(old, text, len) == 0;
@@ -74,18 +97,18 @@ cmd_security_replace(const char *path, int mode, const char *text, char *why, si
 	rk_mem_put(old);
 	if (same)
 		return CMD_THERE;
-	bool existed = realpath(path, real) != NULL && stat(real, &st) == 0; /* a link stays a link */
+	bool existed = lstat(path, &link) == 0 && realpath(path, real) != NULL && stat(real, &st) == 0;
+	if (existed && link.st_uid != geteuid() && link.st_uid != st.st_uid) {
+		snprintf(why, size, "%s is another user's link to a file that is not that user's", path);
+		return CMD_NOT_WRITTEN;
+	}
 	if (!existed)
 		snprintf(real, sizeof real, "%s", path);
 	snprintf(name, sizeof name, "%s.new", real);
-	strcpy(folder, real);
-	(void)unlink(name);
-	const char *slash = strrchr(name, '/');
-	if (cmd_security_write(dirname(folder), slash == NULL ? name : slash + 1, existed ? SECRET : mode, text, why, size)
-	    != CMD_WRITTEN)
+	if (!write_like(name, existed ? &st : NULL, mode, text)) {
+		snprintf(why, size, "%s: %s", name, strerror(errno));
 		return CMD_NOT_WRITTEN;
-	if (existed && chown(name, st.st_uid, st.st_gid) == 0)
-		(void)chmod(name, st.st_mode & 0777);
+	}
 	return cmd_security_rename(name, real, why, size) ? CMD_WRITTEN : CMD_NOT_WRITTEN;
 }
 
@@ -264,9 +287,10 @@ end_of_value(const char *p)
 
 /* The rest of the file stays as it is, because its owner may have edited it. */
 static bool
-retrust_java(const char *path, const char *trusted, bool required, char *why, size_t size)
+retrust_java(const char *path, const char *add, const char *drop, bool required, char *why, size_t size)
 {
 	static const char key[] = "\nssl.truststore.certificates=";
+	struct cmd_props props = { 0 };
 	char *text = NULL, *old;
 	size_t len;
 	bool good = !required;
@@ -277,9 +301,12 @@ retrust_java(const char *path, const char *trusted, bool required, char *why, si
 		return good;
 	}
 	char *whole = rk_mem_str(old, len);
-	const char *value = strstr(whole, key);
-	snprintf(why, size, "%s has no line ssl.truststore.certificates=; give its client ca.pem as the trust store", path);
-	if (value != NULL) {
+	const char *value = strstr(whole, key), *had = cmd_props_read(&props, path) ? cmd_props_get(&props,
+	    "ssl.truststore.certificates") : NULL;
+	char *trusted = value == NULL || had == NULL ? NULL : cmd_trust_edit(had, add, drop);
+	good = good && had == NULL;
+	snprintf(why, size, "%s has no valid line ssl.truststore.certificates=; add ca.pem to its trust store", path);
+	if (trusted != NULL) {
 		FILE *f = open_memstream(&text, &len);
 		value += strlen(key);
 		rk_assert(f != NULL);
@@ -290,22 +317,41 @@ retrust_java(const char *path, const char *trusted, bool required, char *why, si
 		good = cmd_security_replace(path, SECRET, text, why, size) != CMD_NOT_WRITTEN;
 	}
 	free(text);
+	cmd_props_free(&props);
+	rk_mem_put(trusted);
 	rk_mem_put(whole);
 	rk_mem_put(old);
 	return good;
 }
 
+enum cmd_written
+cmd_security_retrust_pem(const char *path, const char *add, const char *drop, char *why, size_t size)
+{
+	size_t len;
+	char *old = cmd_file_read(path, &len, why, size);
+
+	if (old == NULL && errno != ENOENT)
+		return CMD_NOT_WRITTEN;
+	char *had = old == NULL ? NULL : rk_mem_str(old, len), *trusted = cmd_trust_edit(had, add, drop);
+	snprintf(why, size, "%s does not contain valid PEM certificates", path);
+	enum cmd_written w = trusted == NULL ? CMD_NOT_WRITTEN : cmd_security_replace(path, OPEN, trusted, why, size);
+	rk_mem_put(trusted);
+	rk_mem_put(had);
+	rk_mem_put(old);
+	return w;
+}
+
 bool
-cmd_security_retrust(const char *path, const char *trusted, char *why, size_t size)
+cmd_security_retrust(const char *path, const char *add, const char *drop, char *why, size_t size)
 {
 	char file[PATH_MAX];
 	struct stat st;
 
 	if (stat(path, &st) != 0 || !S_ISDIR(st.st_mode))
-		return retrust_java(path, trusted, true, why, size);
+		return retrust_java(path, add, drop, true, why, size);
 	snprintf(file, sizeof file, "%s/%s", path, settings[0]);
-	if (!retrust_java(file, trusted, false, why, size))
+	if (!retrust_java(file, add, drop, false, why, size))
 		return false;
 	snprintf(file, sizeof file, "%s/ca.pem", path);
-	return cmd_security_replace(file, OPEN, trusted, why, size) != CMD_NOT_WRITTEN;
+	return cmd_security_retrust_pem(file, add, drop, why, size) != CMD_NOT_WRITTEN;
 }

@@ -8,6 +8,7 @@
  * Nodes know each other by certificates whose unit is "nodes", all as the one super user of that name: so a node that
  * comes later changes nothing on the others. What is there already is written again only for --add-name; what was
  * taken away is, except the authority and the state: new ones would make another cluster. */
+#include <glob.h>
 #include "base/formats/base64.h"
 #include "src/access/authn/sasl.h"
 #include "src/cmd/posix.h"
@@ -49,6 +50,18 @@ has(const char *folder, const char *name)
 	char path[PATH_MAX];
 
 	return snprintf(path, sizeof path, "%s/%s", folder, name) < (int)sizeof path && access(path, F_OK) == 0;
+}
+
+static bool
+has_members(const char *folder)
+{
+	char pattern[PATH_MAX];
+	glob_t found;
+
+	snprintf(pattern, sizeof pattern, "%s/*/format.sh", folder);
+	bool any = glob(pattern, 0, NULL, &found) == 0;
+	globfree(&found);
+	return any || has(folder, admin);
 }
 
 static bool
@@ -291,8 +304,8 @@ cmd_security_init(const struct cmd_args *a, const char *folder)
 	for (uint32_t i = 0; (name = cmd_nth(a, "add-name", i)) != NULL; i++)
 		if (!cmd_init_is_name(strncmp(name, "*.", 2) == 0 ? name + 2 : name))
 			return cmd_fail(a, "--add-name: \"%.100s\" is not a host name or an IP address", name);
-	if (!has_state && (has(folder, admin) || has_key != has_certificate)) {
-		fail_missing(&j, has(folder, admin) ? CMD_INIT_STATE : has_key ? "ca.pem" : "ca.key");
+	if (!has_state && (has_members(folder) || has_key != has_certificate)) {
+		fail_missing(&j, has_members(folder) ? CMD_INIT_STATE : has_key ? "ca.pem" : "ca.key");
 		return cmd_fail(a, "%s", j.why);
 	}
 	bool good = cmd_init_open(&j)

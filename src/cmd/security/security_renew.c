@@ -1,14 +1,14 @@
 /* security_renew.c - the steps of `rookery security renew` and `rotate-ca`: see renewal.h.
  *
- * A rotation replaces the certificate authority (CA) so that any two nodes trust each other at all times. One atomic
- * change of a file begins each step, and the rest of the step can be repeated:
+ * A rotation replaces the certificate authority (CA) so that any two nodes trust each other at all times. A step begins
+ * when its number is written to the file "rotating", which also has the old CA. The step itself can be repeated:
  *
- *	step   begins with                        ca.pem     signs     the nodes get
- *	1      ca-new.key is written              old, new   old       ca.pem
- *	2      ca-new.key is renamed to ca.key    old, new   new       node.pem
- *	3      ca.pem loses the old CA            new        new       ca.pem
+ *	step   ca.pem     signs                                   the nodes get
+ *	1      old, new   old; the new key is in ca-new.key       ca.pem
+ *	2      old, new   new; ca-new.key is renamed to ca.key    node.pem
+ *	3      new        new                                     ca.pem
  *
- * The file "rotating" marks step 3 until the nodes have confirmed it, and "renewing" does the same for a renewal. */
+ * Other CAs in the trust stores of nodes and clients stay. The file "renewing" marks an unconfirmed renewal. */
 #include <sys/file.h>
 #include <sys/stat.h>
 #include "base/digest.h"
@@ -25,37 +25,31 @@ exists(const char *path)
 }
 
 static bool
-mark(struct cmd_init *j, const char *name)
-{
-	return cmd_security_replace(cmd_init_path(j, name), 0644, "", j->why, sizeof j->why) != CMD_NOT_WRITTEN;
-}
-
-static bool
 unmark(struct cmd_init *j, const char *name)
 {
 	return unlink(cmd_init_path(j, name)) == 0 || cmd_init_fail(j, "%s: %s", cmd_init_path(j, name), strerror(errno));
 }
 
-/* Gives every node and client of the directory these authorities. j->made counts the changed files of nodes. */
+/* Edits the trust stores of the directory's nodes and clients. j->made counts the changed files of nodes. */
 static bool
-share_trust(struct cmd_init *j, const char *trusted)
+share_trust(struct cmd_init *j, const char *add, const char *drop)
 {
 	const char *client;
 
 	for (uint32_t i = 0; i < j->hosts; i++) {
 		const char *folder = cmd_init_node_folder(j, &j->host[i]);
 		(void)mkdir(folder, 0700);
-		enum cmd_written w = cmd_security_replace(rk_arena_print(&j->arena, "%s/ca.pem", folder).at, 0644, trusted, j->why,
-		    sizeof j->why);
+		enum cmd_written w = cmd_security_retrust_pem(rk_arena_print(&j->arena, "%s/ca.pem", folder).at, add, drop,
+		    j->why, sizeof j->why);
 		if (w == CMD_NOT_WRITTEN)
 			return false;
 		j->made += w == CMD_WRITTEN;
 	}
 	if (exists(cmd_init_path(j, "admin"))
-	    && !cmd_security_retrust(cmd_init_path(j, "admin"), trusted, j->why, sizeof j->why))
+	    && !cmd_security_retrust(cmd_init_path(j, "admin"), add, drop, j->why, sizeof j->why))
 		return false;
 	for (uint32_t i = 0; (client = cmd_nth(j->a, "client", i)) != NULL; i++)
-		if (!cmd_security_retrust(client, trusted, j->why, sizeof j->why))
+		if (!cmd_security_retrust(client, add, drop, j->why, sizeof j->why))
 			return false;
 	return true;
 }
@@ -117,8 +111,12 @@ renew(struct cmd_init *j, const struct cmd_authority *ca)
 	    : rk_arena_print(&j->arena, ", valid for %" PRId64 " days", cmd_number(j->a, "days", 730)).at);
 	if (cmd_given(j->a, "dry-run"))
 		return true;
-	if (!share_trust(j, ca->trusted))
-		return false;
+	for (uint32_t i = 0; i < j->hosts; i++) { /* --install may copy ca.pem too */
+		const char *folder = cmd_init_node_folder(j, &j->host[i]);
+		(void)mkdir(folder, 0700);
+		if (cmd_security_write(folder, "ca.pem", 0644, ca->trusted, j->why, sizeof j->why) == CMD_NOT_WRITTEN)
+			return false;
+	}
 	if (!continues)
 		(void)unlink(cmd_init_path(j, "renewing"));
 	for (uint32_t i = 0; i < j->hosts && !continues; i++)
@@ -155,18 +153,38 @@ static const char *const step_text[] = {
 	[DROP_OLD] = "The nodes stop trusting the old CA",
 };
 
-/* The key of the old CA is not needed, so a rotation also replaces one that is lost. */
 static bool
-find_step(struct cmd_init *j, enum step *step)
+begin(struct cmd_init *j, enum step step, const char *old)
 {
-	struct cmd_authority ca;
+	return cmd_security_replace(cmd_init_path(j, "rotating"), 0644, rk_arena_print(&j->arena, "%d\n%s", (int)step, old).at,
+	    j->why, sizeof j->why) != CMD_NOT_WRITTEN;
+}
 
+/* old: the old CA's certificate. Its key is not needed, so a rotation also replaces a key that is lost. */
+static bool
+find_step(struct cmd_init *j, enum step *step, const char **old)
+{
+	const char *path = cmd_init_path(j, "rotating");
+	struct cmd_authority ca;
+	size_t len;
+
+	*step = NO_STEP;
+	if (exists(path)) {
+		char *text = cmd_file_read(path, &len, j->why, sizeof j->why);
+		if (text != NULL && len > 2 && text[0] >= '1' && text[0] <= '3') {
+			*step = (enum step)(text[0] - '0');
+			*old = rk_arena_print(&j->arena, "%.*s", (int)len - 2, text + 2).at;
+		}
+		rk_mem_put(text);
+		return *step != NO_STEP || cmd_init_fail(j, "%s cannot be read, or is damaged", path);
+	}
 	if (!cmd_authority_read(&ca, cmd_init_path(j, "ca.pem"), NULL, j->why, sizeof j->why))
 		return false;
-	*step = exists(cmd_init_path(j, "ca-new.key")) ? TRUST_BOTH : ca.count > 1 ? ISSUE
-	    : exists(cmd_init_path(j, "rotating")) ? DROP_OLD : NO_STEP;
+	*old = rk_arena_print(&j->arena, "%s", ca.trusted).at;
+	bool alone = ca.count == 1;
 	cmd_authority_free(&ca);
-	return true;
+	return alone || cmd_init_fail(j, "%s has two certificates, but no rotation is under way: keep only that of ca.key",
+	    cmd_init_path(j, "ca.pem"));
 }
 
 static bool
@@ -190,86 +208,63 @@ create_new_authority(struct cmd_init *j)
 }
 
 static enum cmd_rollout
-trust_both(struct cmd_init *j)
+trust_both(struct cmd_init *j, const char *old)
 {
-	const char *key = cmd_init_path(j, "ca-new.key"), *bundle = cmd_init_path(j, "ca.pem");
-	struct cmd_authority fresh = { 0 }, now = { 0 }, old = { 0 };
-	bool good = cmd_authority_read(&fresh, key, key, j->why, sizeof j->why)
-	    && cmd_authority_read(&now, bundle, NULL, j->why, sizeof j->why);
+	const char *key = cmd_init_path(j, "ca-new.key");
+	struct cmd_authority fresh = { 0 }, signer = { 0 };
+	enum cmd_rollout result = CMD_FAILED;
 
-	if (good) {
-		const char *both = strstr(now.trusted, fresh.trusted) != NULL ? now.trusted
-		    : rk_arena_print(&j->arena, "%s%s", now.trusted, fresh.trusted).at;
-		good = cmd_security_replace(bundle, 0644, both, j->why, sizeof j->why) != CMD_NOT_WRITTEN && share_trust(j, both);
-	}
-	if (good && cmd_security_authority(j, &old)) /* --install may copy node.pem too */
-		good = issue_where_needed(j, &old, NULL);
+	if (!cmd_authority_read(&fresh, key, key, j->why, sizeof j->why))
+		return CMD_FAILED;
+	const char *both = rk_arena_print(&j->arena, "%s%s", old, fresh.trusted).at;
+	if (cmd_security_replace(cmd_init_path(j, "ca.pem"), 0644, both, j->why, sizeof j->why) != CMD_NOT_WRITTEN
+	    && share_trust(j, both, NULL)
+	    && (!cmd_security_authority(j, &signer) || issue_where_needed(j, &signer, NULL))) /* --install may copy node.pem */
+		result = cmd_security_roll_out(j, (struct cmd_goal){ .trust = true, .old_ca = old, .new_ca = fresh.trusted },
+		    j->made > 0);
 	cmd_authority_free(&fresh);
-	cmd_authority_free(&now);
-	cmd_authority_free(&old);
-	return good ? cmd_security_roll_out(j, (struct cmd_goal){ .trust = true }, j->made > 0) : CMD_FAILED;
+	cmd_authority_free(&signer);
+	return result;
 }
 
 /* Steps 2 and 3. An operator who keeps ca.key elsewhere may have put back the old one. */
 static enum cmd_rollout
-move_to_new_authority(struct cmd_init *j, enum step step)
+move_to_new_authority(struct cmd_init *j, enum step step, const char *old)
 {
+	const char *key = cmd_init_path(j, "ca-new.key"), *drop = step == DROP_OLD ? old : NULL;
 	struct cmd_authority ca = { 0 };
 	enum cmd_rollout result = CMD_FAILED;
 
-	if (!cmd_security_authority(j, &ca))
+	if ((exists(key) && !cmd_security_rename(key, cmd_init_path(j, "ca.key"), j->why, sizeof j->why))
+	    || !cmd_security_authority(j, &ca))
 		return CMD_FAILED;
-	const char *old = step == ISSUE ? ca.first_name : NULL;
-	if (step == ISSUE && !ca.is_last)
-		cmd_init_fail(j, "%s is the key of the old CA. Put back the new CA's key, ca-new.key from step 1 or ca.key from "
-		    "step 2", cmd_init_path(j, "ca.key"));
-	else if (share_trust(j, ca.trusted) && issue_where_needed(j, &ca, old))
-		result = cmd_security_roll_out(j, (struct cmd_goal){ step == ISSUE, true, old }, j->made > 0);
+	const char *issuer = step == ISSUE ? ca.first_name : NULL;
+	if (!ca.is_last)
+		cmd_init_fail(j, "%s is the key of the old CA: put back that of the new one", cmd_init_path(j, "ca.key"));
+	else if (cmd_security_retrust_pem(cmd_init_path(j, "ca.pem"), ca.trusted, drop, j->why, sizeof j->why)
+	    != CMD_NOT_WRITTEN && share_trust(j, ca.trusted, drop) && issue_where_needed(j, &ca, issuer))
+		result = cmd_security_roll_out(j, (struct cmd_goal){ .certificate = step == ISSUE, .trust = true,
+			.old_issuer = issuer }, j->made > 0);
 	cmd_authority_free(&ca);
 	return result;
-}
-
-static bool
-drop_old_authority(struct cmd_init *j)
-{
-	struct cmd_authority ca = { 0 };
-
-	if (!cmd_security_authority(j, &ca))
-		return false;
-	char *only = cmd_authority_text(&ca, false);
-	bool good = mark(j, "rotating")
-	    && cmd_security_replace(cmd_init_path(j, "ca.pem"), 0644, only, j->why, sizeof j->why) != CMD_NOT_WRITTEN;
-	rk_mem_put(only);
-	cmd_authority_free(&ca);
-	return good;
-}
-
-static bool
-begin(struct cmd_init *j, enum step step)
-{
-	if (step == TRUST_BOTH)
-		return create_new_authority(j);
-	if (step == DROP_OLD)
-		return drop_old_authority(j);
-	return cmd_security_rename(cmd_init_path(j, "ca-new.key"), cmd_init_path(j, "ca.key"), j->why, sizeof j->why);
 }
 
 static void
 print_task_for_clients(struct cmd_init *j)
 {
-	printf("Give every other client %s as its trust store, and restart it if it does not reload that file.\n"
+	printf("Add %s to the trust store of every other client, and restart it if it does not reload that file.\n"
 	    "This includes profiles, mirrors and browsers; --client updates the configs from add-user.\n"
 	    "A client that trusts only the old CA cannot connect after step 2.\n"
 	    "Then run this command again with --clients-updated.\n", cmd_init_path(j, "ca.pem"));
 }
 
 static bool
-rotate(struct cmd_init *j, enum step step)
+rotate(struct cmd_init *j, enum step step, const char *old)
 {
 	for (;; step++) {
 		printf("Step %d: %s.\n", (int)step, step_text[step]);
 		j->made = 0;
-		enum cmd_rollout result = step == TRUST_BOTH ? trust_both(j) : move_to_new_authority(j, step);
+		enum cmd_rollout result = step == TRUST_BOTH ? trust_both(j, old) : move_to_new_authority(j, step, old);
 		if (result == CMD_FAILED)
 			return false;
 		if (step == TRUST_BOTH && (result == CMD_TO_COPY || !cmd_given(j->a, "clients-updated"))) {
@@ -282,7 +277,7 @@ rotate(struct cmd_init *j, enum step step)
 		}
 		if (step == DROP_OLD)
 			break;
-		if (!begin(j, step + 1))
+		if (!begin(j, step + 1, old))
 			return false;
 	}
 	printf("The CA is rotated. Back up %s, which has a new ca.key. Clients may now drop the old CA.\n", j->folder);
@@ -293,9 +288,10 @@ int
 cmd_security_rotate(const struct cmd_args *a, const char *folder)
 {
 	struct cmd_init j = { .a = a, .folder = folder };
+	const char *old = "";
 	enum step step;
 
-	if (!open_folder(&j) || !find_step(&j, &step))
+	if (!open_folder(&j) || !find_step(&j, &step, &old))
 		return cmd_init_close(&j, false);
 	if (step == NO_STEP && cmd_given(a, "clients-updated"))
 		return cmd_init_close(&j, cmd_init_fail(&j, "no rotation is under way in %s. To begin one, omit --clients-updated",
@@ -303,6 +299,11 @@ cmd_security_rotate(const struct cmd_args *a, const char *folder)
 	printf("Plan:\n");
 	for (enum step s = TRUST_BOTH; s <= DROP_OLD; s++)
 		printf("  %d. %s%s.\n", (int)s, step_text[s], s < step ? " (done)" : s == step ? " (under way)" : "");
-	return cmd_init_close(&j, cmd_given(a, "dry-run")
-	    || (step == NO_STEP ? begin(&j, TRUST_BOTH) && rotate(&j, TRUST_BOTH) : rotate(&j, step)));
+	if (cmd_given(a, "dry-run"))
+		return cmd_init_close(&j, true);
+	if (step > TRUST_BOTH && !cmd_given(a, "clients-updated")) /* the operator may mean to begin the next one */
+		return cmd_init_close(&j, cmd_init_fail(&j, "no new CA was created, because the previous rotation is unfinished. "
+		    "Finish it with --clients-updated"));
+	return cmd_init_close(&j, (step != NO_STEP || (create_new_authority(&j) && begin(&j, TRUST_BOTH, old)))
+	    && rotate(&j, step == NO_STEP ? TRUST_BOTH : step, old));
 }

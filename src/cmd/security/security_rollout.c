@@ -1,8 +1,8 @@
 /* security_rollout.c - gets the directory's files to the nodes, and waits for their word that they use them.
  *
  * Only a node's own report counts, not a copy command that succeeded. The cluster says which nodes must report: its
- * registered brokers, fenced ones too, and its voters. A node of the directory that is neither was retired or never
- * started. */
+ * registered brokers, fenced ones too, and the nodes that replicate its metadata. Any other node of the directory was
+ * retired or never started. */
 #include <sys/wait.h>
 #include "base/formats/escape.h"
 #include "protocol/gen/describe_cluster.h"
@@ -24,6 +24,7 @@ struct rollout {
 	const char *servers;
 	struct conf_tls_status *wanted; /* for each host, and one more for the nodes that are not in the directory */
 	enum node_state *state;         /* for each host */
+	bool is_other_cluster;
 	uint32_t missing;               /* reasons to wait that the latest survey has found */
 	char report[LISTED_MAX * 1000]; /* a line for each of the first ones */
 };
@@ -129,15 +130,16 @@ survey_voters(struct rollout *r, struct cmd_client *c, const struct kp_describe_
 		return;
 	}
 	const struct kp_describe_quorum_res_topics_partitions *p = &res.topics.at[0].partitions.at[0];
-	for (int32_t i = 0; i < p->current_voters.len; i++) {
-		int32_t id = p->current_voters.at[i].replica_id, k = 0;
+	int32_t voters = (int32_t)rk_max(p->current_voters.len, 0);
+	for (int32_t i = 0; i < voters + rk_max(p->observers.len, 0); i++) {
+		int32_t id = i < voters ? p->current_voters.at[i].replica_id : p->observers.at[i - voters].replica_id, k = 0;
 		while (k < cluster->brokers.len && cluster->brokers.at[k].broker_id != id)
 			k++;
 		if (k < cluster->brokers.len)
 			continue;
-		lacks(r, "node %d is a voter, but no registered broker: start it as a broker, or remove it from the quorum", id);
-		if (host_of_id(r->j, id) < r->j->hosts)
-			r->state[host_of_id(r->j, id)] = PENDING;
+		lacks(r, "node %d %s, but is no broker with this listener: %s", id, i < voters ? "is a voter"
+		    : "has fetched metadata lately", i < voters ? "start it as one, or remove it from the quorum"
+		    : "start it as one, or stop it and wait five minutes");
 	}
 }
 
@@ -175,7 +177,7 @@ survey(struct rollout *r)
 	r->report[0] = '\0';
 	if (!cmd_client_open_as(&c, r->servers, &r->props, false) || !cmd_client_describe(&c, true, &cluster))
 		lacks(r, "%s", c.why);
-	else if (!rk_str_is(cluster.cluster_id, id))
+	else if ((r->is_other_cluster = !rk_str_is(cluster.cluster_id, id)))
 		lacks(r, "the brokers belong to the cluster %.*s, not to %s", cluster.cluster_id.len, cluster.cluster_id.at, id);
 	else if (cluster.brokers.len <= 0)
 		lacks(r, "the cluster lists no brokers");
@@ -201,7 +203,8 @@ install(struct cmd_init *j, const struct cmd_init_host *h)
 	return status == 0;
 }
 
-/* A failure does not stop the others: if all certificates have expired, the cluster cannot say which nodes are gone. */
+/* Keys go only to members of the cluster: the directory may be outdated, and a retired host is no longer trusted. If
+ * all certificates have expired, the cluster cannot list its members, so the operator may name them. */
 static bool
 install_all(struct rollout *r)
 {
@@ -209,6 +212,11 @@ install_all(struct rollout *r)
 	bool good = true;
 
 	(void)survey(r);
+	if (j->hosts > 0 && r->state[0] == UNKNOWN && (r->is_other_cluster || !cmd_given(j->a, "hosts"))) {
+		fputs(r->report, stderr);
+		return cmd_init_fail(j, "nothing was installed, because the cluster has not listed its nodes. If its certificates "
+		    "have expired, name the nodes with renew --hosts");
+	}
 	for (uint32_t i = 0; i < j->hosts; i++)
 		if ((r->state[i] == UNKNOWN || r->state[i] == PENDING) && !install(j, &j->host[i]))
 			good = cmd_init_fail(j, "the --install command failed for node %d (%s). Run this command again to continue",
@@ -221,8 +229,7 @@ print_what_to_copy(struct rollout *r)
 {
 	struct cmd_init *j = r->j;
 
-	printf("Copy these files over those on the nodes, and reload each node (systemctl reload rookery) or wait a "
-	    "minute:\n");
+	printf("Copy these files to the nodes, except retired ones. Then run systemctl reload rookery, or wait a minute:\n");
 	for (uint32_t i = 0; i < j->hosts; i++)
 		printf("  %s/%s\tto node %d (%s)\n", cmd_init_node_folder(j, &j->host[i]),
 		    r->goal.trust && r->goal.old_issuer == NULL ? "ca.pem" : "node.pem", j->host[i].id, j->host[i].name);
@@ -261,6 +268,10 @@ prepare(struct rollout *r)
 	if (!cmd_props_load(&r->props, config, j->why, sizeof j->why)
 	    || !cmd_props_provide(&r->props, config, j->why, sizeof j->why))
 		return false;
+	if (r->goal.new_ca != NULL && cmd_trust_includes(&r->props, r->goal.old_ca)
+	    && !cmd_trust_includes(&r->props, r->goal.new_ca))
+		return cmd_init_fail(j, "step 2 would lock out %s: add %s to its trust store, and run this command again", config,
+		    ca);
 	if (cmd_props_get(&r->props, "request.timeout.ms") == NULL)
 		cmd_props_set(&r->props, "request.timeout.ms", "10000");
 	r->servers = cmd_props_get(&r->props, "bootstrap.servers");
@@ -270,7 +281,9 @@ prepare(struct rollout *r)
 	for (uint32_t i = 0; i <= j->hosts; i++) {
 		const char *own = i == j->hosts || !r->goal.certificate ? NULL
 		    : rk_arena_print(&j->arena, "%s/node.pem", cmd_init_node_folder(j, &j->host[i])).at;
-		if (!cmd_security_status_of(own, ca, &r->wanted[i], j->why, sizeof j->why))
+		const char *trusted = i == j->hosts ? ca
+		    : rk_arena_print(&j->arena, "%s/ca.pem", cmd_init_node_folder(j, &j->host[i])).at;
+		if (!cmd_security_status_of(own, trusted, &r->wanted[i], j->why, sizeof j->why))
 			return false;
 		if (i < j->hosts && i < LISTED_MAX) /* the first nodes of the cluster may be gone */
 			r->servers = rk_arena_print(&j->arena, "%s,%s:%d", r->servers, j->host[j->hosts - 1 - i].shown,

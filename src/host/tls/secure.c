@@ -308,7 +308,7 @@ is_removed(const struct conf *c, const struct host_secured *one)
 }
 
 /* Not before the node has served, because it starts with the stores of its file and then finds its dynamic configs. Nor
- * while other nodes deny it, because the cure may be another subject. */
+ * while the controllers deny it, because the cure may be another subject. */
 static bool
 is_proven(const struct host_world *w)
 {
@@ -318,7 +318,7 @@ is_proven(const struct host_world *w)
 	for (const struct host_secured *one = s->at; one < s->at + s->count; one++)
 		if (one->dials && denied_ms > rk_max(one->loaded_ms, w->now_ms - DENIAL_LASTS_MS))
 			return false;
-	return w->serving;
+	return node_health_has_served(w->node);
 }
 
 /* Loads the stores that have changed, and with again also those that were refused, and judges them. */
@@ -342,6 +342,21 @@ propose(const struct host_world *w, const struct conf *c, bool again, struct rep
 	host_judge_successors(s, c, is_proven(w), next);
 }
 
+/* A request changes one node, so as in Kafka its new stores must also work with the current ones, which the other nodes
+ * have. Files may change on all nodes at once. */
+static bool
+meets_current(const struct host_secure *s, const struct host_secured *one, struct host_successor *next)
+{
+	for (const struct host_secured *other = s->at; next->tls != NULL && other < s->at + s->count; other++) {
+		if (other->dials == one->dials || strcmp(other->listener, one->listener) != 0)
+			continue;
+		const struct host_tls *pair[] = { other->tls, one->tls }, *mixed[] = { other->tls, next->tls };
+		if (host_tls_meet(pair[one->dials], pair[other->dials], next->why, sizeof next->why))
+			return host_tls_meet(mixed[one->dials], mixed[other->dials], next->why, sizeof next->why);
+	}
+	return true;
+}
+
 struct rk_str
 host_secure_fit(struct rk_env *e, const struct conf *c, struct rk_arena *a)
 {
@@ -353,7 +368,7 @@ host_secure_fit(struct rk_env *e, const struct conf *c, struct rk_arena *a)
 		return why;
 	propose(host_of(e), c, false, NULL, next);
 	for (uint32_t i = 0; i < s->count; i++) {
-		if (why.len < 0 && next[i].refused && next[i].why[0] != '\0')
+		if (why.len < 0 && (next[i].refused ? next[i].why[0] != '\0' : !meets_current(s, &s->at[i], &next[i])))
 			why = rk_arena_print(a, "listener %s: %s", s->at[i].listener, next[i].why);
 		host_tls_free(next[i].tls);
 	}

@@ -35,12 +35,12 @@ listener_for(const struct host_secure *s, const struct host_secured *one)
 }
 
 static bool
-is_asked_for_certificate(const struct conf *c, const struct host_secured *one)
+is_shown(const struct conf *c, const struct host_secured *one)
 {
 	const char *auth = one->logins ? conf_listener_own(c, one->listener, NULL, "ssl.client.auth")
 	    : value_of(c, one, "ssl.client.auth");
 
-	return auth != NULL && strncmp(auth, "requ", 4) == 0;
+	return !one->dials || (auth != NULL && strncmp(auth, "requ", 4) == 0);
 }
 
 const char *
@@ -67,9 +67,9 @@ has_flaw(const struct view *v, const struct host_secured *one, enum host_flaw fl
 	case HOST_NOT_YET_VALID:
 		return !host_tls_has_begun(t, why);
 	case HOST_WRONG_USAGE:
-		return (!one->dials || is_asked_for_certificate(v->conf, one)) && !host_tls_fits_role(t, why);
+		return is_shown(v->conf, one) && !host_tls_fits_role(t, why);
 	case HOST_UNTRUSTED:
-		return one->between_nodes && !host_tls_is_trusted(t, t, why);
+		return one->between_nodes && is_shown(v->conf, one) && !host_tls_is_trusted(t, t, why);
 	case HOST_WRONG_NAME:
 		if (host == NULL || host_tls_is_for(t, host))
 			return false;
@@ -134,25 +134,6 @@ suits_clients(const struct host_tls *old, const struct host_tls *fresh, char why
 	    || !has_known_issuer(old, old, fresh, ignored);
 }
 
-/* Other nodes may still have the current stores. A node may find two steps of a CA rotation done at once, so it is
- * enough that one of its trust stores accepts both certificates. */
-static bool
-suits_nodes(const struct view *after, const struct host_secured *one, char why[HOST_TLS_CAUSE])
-{
-	const struct host_secured *listener = listener_for(after->secure, one);
-	const struct host_tls *old = one->tls, *fresh = tls_in(after, one);
-
-	if (host_tls_same_certificate(old, fresh))
-		return listener == NULL || !host_tls_meet(old, listener->tls, why, HOST_TLS_CAUSE)
-		    || host_tls_meet(old, tls_in(after, listener), why, HOST_TLS_CAUSE);
-	if (!host_tls_is_trusted(old, old, why) || host_tls_is_trusted(fresh, old, why)
-	    || host_tls_is_trusted(old, fresh, why))
-		return true;
-	snprintf(why, HOST_TLS_CAUSE, "the certificate and the trust store have both changed to another certificate "
-	    "authority, so this node and the others would reject each other; first let all nodes trust both authorities");
-	return false;
-}
-
 static bool
 continues(const struct view *after, const struct host_secured *one, struct host_successor *next)
 {
@@ -161,14 +142,15 @@ continues(const struct view *after, const struct host_secured *one, struct host_
 
 	return (any_subject || host_tls_keeps_subject(one->tls, next->tls, next->why))
 	    && (any_names || host_tls_keeps_names(one->tls, next->tls, next->why))
-	    && (one->between_nodes ? suits_nodes(after, one, next->why) : suits_clients(one->tls, next->tls, next->why));
+	    && (one->between_nodes || suits_clients(one->tls, next->tls, next->why));
 }
 
 static bool
 belong_together(const struct host_secure *s, const struct host_successor *next, uint32_t i, uint32_t k)
 {
 	return next[k].tls != NULL && (strcmp(s->at[i].listener, s->at[k].listener) == 0
-	    || (next[i].tls != NULL && host_tls_same_certificate(next[i].tls, next[k].tls)));
+	    || (next[i].tls != NULL && host_tls_same_certificate(next[i].tls, next[k].tls)
+	    && !host_tls_same_certificate(s->at[k].tls, next[k].tls)));
 }
 
 /* Extends each refusal to the successors that belong to it, and leaves each reason only once. */
@@ -191,18 +173,21 @@ void
 host_judge_successors(const struct host_secure *s, const struct conf *c, bool proven, struct host_successor *next)
 {
 	const struct view after = { s, c, next };
-	bool waived = !proven;
+	bool cures[HOST_SECURED_MAX] = { false };
 
 	for (uint32_t i = 0; i < s->count; i++) {
 		if (next[i].tls == NULL)
 			continue;
-		waived |= compare_flaws(&after, &s->at[i], &next[i]);
+		cures[i] = compare_flaws(&after, &s->at[i], &next[i]);
 		if (!next[i].refused)
 			next[i].why[0] = '\0';
 	}
 	spread_refusals(s, next);
-	for (uint32_t i = 0; i < s->count && !waived; i++) {
-		if (next[i].tls == NULL || next[i].refused)
+	for (uint32_t i = 0; i < s->count && proven; i++) {
+		bool skips = next[i].tls == NULL || next[i].refused;
+		for (uint32_t k = 0; k < s->count && !skips; k++)
+			skips = cures[k] && !next[k].refused && belong_together(s, next, k, i);
+		if (skips)
 			continue;
 		next[i].refused = !continues(&after, &s->at[i], &next[i]);
 		if (!next[i].refused)

@@ -4,7 +4,7 @@
  * be renewed, and an expired certificate does not block a new trust store.
  *
  * Peers know a node by its subject, its names and its issuer, so new stores must also continue those. That rule
- * protects only what works: it is waived if the new stores cure a flaw, or if the current ones are not proven.
+ * protects only what works: it is waived for a certificate that cures a flaw, or if the current ones are not proven.
  *
  * A certificate is replaced everywhere on the node, or nowhere. */
 #ifndef HOST_SUCCESSION_H

@@ -173,16 +173,6 @@ flush(struct host_conn *c, struct tls *t, bool more)
 
 /* --- the handshake */
 
-char *
-host_tls_cause(SSL *s)
-{
-	char **cause = SSL_get_app_data(s);
-
-	if (*cause == NULL)
-		*cause = rk_mem_get(HOST_TLS_CAUSE);
-	return *cause;
-}
-
 static void
 put(struct tls *t)
 {

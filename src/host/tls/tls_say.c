@@ -95,6 +95,16 @@ host_tls_subject(const X509 *x)
 
 /* --- reasons */
 
+char *
+host_tls_cause(SSL *s)
+{
+	char **cause = SSL_get_app_data(s);
+
+	if (*cause == NULL)
+		*cause = rk_mem_get(HOST_TLS_CAUSE);
+	return *cause;
+}
+
 static void
 day(const ASN1_TIME *t, char to[40])
 {

@@ -648,11 +648,13 @@ look_for_denial(struct wire *w, int16_t key, const void *res)
 
 	if (w->link == NULL || w->link->for_others || !is_denial(key, res))
 		return;
-	n->denied_ms = rk_now(n->env);
-	rk_say_limited(&n->own_logins, n->denied_ms, RK_ERROR, "The node at %s denied this node's %s request: "
+	int64_t now_ms = rk_now(n->env);
+	if (w->link->to == RK_TO_CONTROLLER)
+		n->denied_ms = now_ms;
+	rk_say_limited(&n->own_logins, now_ms, RK_ERROR, "The node at %s denied this node's %s request: "
 	    "CLUSTER_AUTHORIZATION_FAILED. Add this node's principal to super.users on that node. That node's log shows the "
 	    "principal.", w->link->address, kp_api(key)->name);
-	if (n->denied_ms - w->reached_ms >= DENIED_LIFE_MS)
+	if (now_ms - w->reached_ms >= DENIED_LIFE_MS)
 		give_up(w, "the remote node denies this node's principal");
 }
 

@@ -21,6 +21,12 @@ node_health_set_tls(struct node *n, const struct conf_tls_status *status, uint32
 	core_problems_set_tls(n->core, status, count);
 }
 
+bool
+node_health_has_served(const struct node *n)
+{
+	return n->health->served |= n->ready;
+}
+
 int64_t
 node_health_denied_ms(const struct node *n)
 {

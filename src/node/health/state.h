@@ -16,6 +16,7 @@ struct node_health_counts {
 struct node_health {
 	struct node *node;
 	struct node_health_host host; /* all NULL in the simulator */
+	bool served; /* a controller is ready only while it knows a leader */
 	bool fenced_in_image;
 	bool fenced; /* the broker was fenced after it had become ready */
 	char why[NODE_HEALTH_TEXT];

@@ -228,11 +228,16 @@ def test_interruptions(hosts, check):
     check.equal("with the same certificates", issued(), certificates)
 
     rotate = "security rotate-ca secure --clients-updated"
+    openssl(f"req -x509 {NEW_KEY} -subj /CN=other -keyout other.key -out other.pem")
+    for file in "secure/admin/ca.pem", f"{hosts[0].source}/ca.pem":
+        write(file, read(file, "other.pem"))
+    outdated = shutil.copytree("secure", "outdated")
     check.says("step 1", rookery("security rotate-ca secure"), 0, f"{hosts[0].source}/ca.pem to node 1")
     copy(*hosts[:2])
     check.says("a node without the new CA blocks step 2", rookery(f"{rotate} --timeout 0"), 1, "node 3: listener", "another trust store")
     check.says("even if a copy command reports success", rookery(f"{rotate} --timeout 0 --install true"), 1, "node 3: listener")
     copy(hosts[2])
+    check.says("so do the command's own configs without it", rookery(f"{rotate} --command-config {outdated}/admin/client.properties"), 1, "would lock out")
     hosts[2].stop()
     check.says("so does a node that is down", rookery(f"{rotate} --timeout 0"), 1, "node 3")
     check.equal("no certificate is from the new CA yet", issued(), certificates)
@@ -248,8 +253,12 @@ def test_interruptions(hosts, check):
     os.rename("new.key", "secure/ca.key")
     check.says("step 3", rookery(rotate), 0, "Step 3", f"{hosts[0].source}/ca.pem to node 1")
     copy(*hosts)
+    check.says("an unconfirmed rotation does not pass for the next one", rookery("security rotate-ca secure"), 1, "no new CA was created")
     check.says("the end is confirmed", rookery(rotate), 0, "The CA is rotated")
     check.equal("the administrator reaches all brokers", brokers(), 3)
+    check("other CAs have stayed", all(read("other.pem") in read(file) for file in ("secure/admin/ca.pem", "host1/ca.pem")))
+    check.says("an outdated directory installs nothing", rookery(f"security renew {outdated} --install 'touch installed'"), 1, "nothing was installed")
+    assert not os.path.exists("installed")
 
 
 def test_external_listener(hosts, check):
