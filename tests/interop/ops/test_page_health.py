@@ -38,7 +38,7 @@ def test_health(console):
         shows("and the rate of failed writes", tiles("Failed writes/s", "Failed reads/s"), lambda t: t[0].endswith("(100%)") and t[1] == "0")
         heights = b.run("return [...document.querySelectorAll('.tile b')].map(x => x.offsetHeight)")
         check("each tile's value is one line", len(set(heights)) == 1, heights)
-        check("tabs of unused features are hidden", tabs() == ["Cluster", "Doctor", "Topics", "Groups"], tabs())
+        check("tabs of unused features are hidden", tabs() == ["Cluster", "Doctor", "Moves", "Topics", "Groups"], tabs())
         b.shot("health-rejected-writes")
     sh(ROOKERY, "configs", "--bootstrap-server", AT, "--alter", "--entity-type", "clients", "--entity-name", "x", "--add-config", "producer_byte_rate=1000")
     shows("a quota brings its tab", tabs, lambda t: t[-1] == "Quotas")

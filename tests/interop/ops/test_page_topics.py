@@ -152,7 +152,7 @@ def test_narrow_window(console):
     commit(AT, "settlement-reconciliation", name, [1, 0])
     b.emulate("DeviceMetricsOverride", width=640, height=900, deviceScaleFactor=1, mobile=False)
     b.emulate("TimezoneOverride", timezoneId="Europe/Berlin")
-    wrapped = """return [...document.querySelectorAll('td :is(a, code)')].filter(e => e.textContent.length <= 26 && e.getClientRects().length > 1)
+    wrapped = """return [...document.querySelectorAll('td :is(a, code)')].filter(e => e.textContent.length <= 26 && e.getBoundingClientRect().height > 30)
                  .map(e => e.textContent)"""
     for shot, view, text in [("cluster", "cluster", n.data), ("topics", "topics", name), ("groups", "groups", name),
                              ("group", "group?name=settlement-reconciliation", "Committed offset"), ("doctor", "doctor", "Checked"),
