@@ -205,7 +205,7 @@ escapes_in(struct rk_str text)
 bool
 page_pattern_find(const struct page_pattern *p, struct rk_str text, struct page_span *found)
 {
-	struct page_span unused;
+	struct page_span unused = { 0, 0 };
 
 	found = found != NULL ? found : &unused;
 	*found = (struct page_span){ 0, 0 };
