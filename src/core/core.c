@@ -123,17 +123,49 @@ queue_deletion(struct core_partition *p)
 	return true;
 }
 
+/* A replica that leaves without having caught up since an unclean election may be the only copy of what that dropped. */
+static bool
+may_have_dropped_records(struct core_partition *p, const struct kp_partition_record *r)
+{
+	bool electable = p->leads || (p->follow != NULL && p->follow->electable);
+	struct st_log *log;
+
+	return r->unclean_epoch > (electable ? p->lineage->unclean_epoch : 0) && core_open(p, &log) == RK_OK && log != NULL
+	    && st_log_start(log) < st_log_end(log) && st_log_record_epoch(log) < r->unclean_epoch;
+}
+
 static void
-drop_partition(struct core_partition *p, bool topic_deleted)
+keep_as_stray(struct core_partition *p)
+{
+	struct st_dir *d = core_of(p)->dir[p->dir];
+	struct st_log *log = p->log;
+
+	rk_say(RK_WARN, "The replica %s-%d has left this broker, and may have records that an unclean election dropped. "
+	    "Renaming its folder in %s to end in -stray.", p->topic->name.at, p->index, st_dir_path(d));
+	st_log_watch(log, NULL, NULL);
+	p->log = NULL;
+	p->found = false;
+	(void)!st_log_close(log); /* the files keep what they have */
+	if (st_dir_stray(d, p->topic->name, p->index) != RK_OK)
+		st_dir_fail(d, "a partition folder could not be renamed");
+	core_dirs_tick(core_of(p));
+}
+
+/* r assigns the partition to other brokers; NULL: its topic is deleted. */
+static void
+drop_partition(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core *c = core_of(p);
+	bool keeps = r != NULL && may_have_dropped_records(p, r);
 
 	core_cleaner_forget(p);
 	core_move_drop(p);
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
 	for (uint32_t d = 0; d < c->dirs; d++)
 		st_inventory_remove(c->dir[d], core_replica_id(p));
-	if (!topic_deleted || !queue_deletion(p))
+	if (keeps && p->log != NULL)
+		keep_as_stray(p);
+	else if (r != NULL || !queue_deletion(p))
 		forget_log(p);
 	core_cached_soon(c);
 	core_partition_free(p);
@@ -152,7 +184,7 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 	core_topic_room(t, r->partition_id);
 	if (!mine) {
 		if (p != NULL)
-			drop_partition(p, false);
+			drop_partition(p, r);
 		return;
 	}
 	if (p == NULL) {
@@ -557,7 +589,7 @@ heard_removed(struct core *c, struct rk_uuid topic)
 		return;
 	for (uint32_t i = 0; i < t->partitions; i++)
 		if (t->partition[i] != NULL)
-			drop_partition(t->partition[i], true);
+			drop_partition(t->partition[i], NULL);
 	if (c->above != NULL && c->above->topic_gone != NULL)
 		c->above->topic_gone(c->above->arg, t);
 	rk_assert(core_topic_of(c, topic) == t);
