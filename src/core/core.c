@@ -123,7 +123,7 @@ queue_deletion(struct core_partition *p)
 	return true;
 }
 
-/* A replica that leaves without having caught up since an unclean election may be the only copy of what that dropped. */
+/* A replica that has not caught up since an unclean election may be the only copy of what that dropped. */
 static bool
 may_have_dropped_records(struct core_partition *p, const struct kp_partition_record *r)
 {
