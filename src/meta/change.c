@@ -1,5 +1,6 @@
 /* change.c - plans a change of a partition: collects the rules for election/election.h, and writes its result as a
  * PartitionChangeRecord. */
+#include "src/meta/balance/moves.h"
 #include "src/meta/election/election.h"
 #include "src/meta/election/reports.h"
 #include "src/meta/min_isr.h"
@@ -158,7 +159,7 @@ meta_plan_change(struct meta_plan *p, struct rk_str topic, const struct kp_parti
 		.rules = { .min_isr = meta_min_isr(p, how->brokers, topic, old),
 		    .elr = p->version >= META_MV_ELR && meta_plan_feature(p, "eligible.leader.replicas.version") > 0,
 		    .unclean = how->election == META_AS_CONFIGURED && meta_unclean_allowed(p, topic),
-		    .shrink_bumps = p->version < META_MV_QUIET_SHRINK,
+		    .shrink_bumps = p->version < META_MV_QUIET_SHRINK, .own_move = meta_mover_of(old) == META_OWN_MOVE,
 		    .under_min_racks = under_min_racks, .has_rack_elr = has_rack_elr, .loses_racks = loses_racks,
 		    .log_of = log_of, .on_verdict = on_verdict } };
 	enum meta_outcome outcome = meta_decide_change(&w.rules, old, how, p->work, &w.now);

@@ -1,5 +1,6 @@
 /* image.c - the image opened, and looked through. */
 #include "src/meta/image.h"
+#include "src/meta/balance/moves.h"
 #include "src/meta/configs.h"
 #include "src/meta/election/reports.h"
 #include "base/mem.h"
@@ -561,6 +562,15 @@ bool
 meta_reassigning(const struct kp_partition_record *p)
 {
 	return p->adding_replicas.len > 0 || p->removing_replicas.len > 0;
+}
+
+enum meta_mover
+meta_mover_of(const struct kp_partition_record *r)
+{
+	if (!meta_reassigning(r))
+		return META_NOT_MOVING;
+	return r->adding_replicas.len == r->removing_replicas.len
+	    && !META_LISTED(r->removing_replicas, r->replicas.at[r->replicas.len - 1]) ? META_OWN_MOVE : META_OTHER_MOVE;
 }
 
 bool

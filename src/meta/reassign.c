@@ -215,15 +215,6 @@ meta_alter_partition_reassignments(struct meta_plan *p, int16_t version,
 
 /* --- the controller's own moves (moves.h) */
 
-enum meta_mover
-meta_mover_of(const struct kp_partition_record *r)
-{
-	if (!meta_reassigning(r))
-		return META_NOT_MOVING;
-	return r->adding_replicas.len == r->removing_replicas.len
-	    && !META_LISTED(r->removing_replicas, r->replicas.at[r->replicas.len - 1]) ? META_OWN_MOVE : META_OTHER_MOVE;
-}
-
 bool
 meta_plan_own_move(struct meta_plan *p, struct meta_candidates **brokers, const struct kp_partition_record *r,
     const int32_t *target, int32_t count)

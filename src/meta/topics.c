@@ -3,7 +3,9 @@
 #include "base/set.h"
 #include "src/config/replication/min_isr.h"
 #include "src/config/topic.h"
+#include "src/meta/balance/moves.h"
 #include "src/meta/image.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/bounds.h"
@@ -883,13 +885,15 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 		return RK_UNKNOWN_SERVER_ERROR; /* Kafka's list of records is full then, and it says no more than that */
 	if (!meta_partition(&g->p->view, id, 0, g->p->arena, &first))
 		return RK_UNKNOWN_SERVER_ERROR;
-	l.factor = first.replicas.len;
+	/* During a requested reassignment, the new partitions get as many replicas as the old and new assignment have
+	 * together, as in Kafka. */
+	l.factor = meta_mover_of(&first) == META_OWN_MOVE ? meta_replication_factor(&first) : first.replicas.len;
 	enum rk_err err = t->assignments.len >= 0 ? grow_by_hand(g, t, have, &l, why) : grow_by_count(g, &l, why);
 	if (err != RK_OK)
 		return err;
-	/* During a reassignment, the new partitions get as many replicas as the old and new assignment have together. */
 	struct meta_topic_change change = { META_ADD_PARTITIONS, t->name, .partitions = t->count, .factor = l.factor,
-		.old_factor = l.factor - (int32_t)rk_max(first.removing_replicas.len, 0), .validate_only = g->q->validate_only };
+		.old_factor = first.replicas.len - (int32_t)rk_max(first.removing_replicas.len, 0),
+		.validate_only = g->q->validate_only };
 	if (!meta_admit_partitions(g->p, t->name, 0, l.count + (g->q->validate_only ? g->planned : 0), why))
 		return RK_POLICY_VIOLATION;
 	if ((err = meta_policy_check(g->p, &change, why)) != RK_OK)

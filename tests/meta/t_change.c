@@ -5,6 +5,7 @@
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "protocol/gen/assign_replicas_to_dirs.h"
 #include "protocol/gen/broker_registration.h"
+#include "protocol/gen/create_partitions.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/incremental_alter_configs.h"
@@ -13,6 +14,7 @@
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
 #include "protocol/gen/report_log_ends.h"
+#include "src/meta/balance/moves.h"
 #include "src/meta/election/reports.h"
 #include "src/meta/min_isr.h"
 #include "src/meta/mirror.h"
@@ -835,6 +837,45 @@ START_TEST(an_election_without_proof_is_unclean)
 }
 END_TEST
 
+/* The controller moves t-0. */
+static void
+own_move(struct meta_ids to)
+{
+	struct kp_partition_record p = now("t", 0);
+
+	ck_assert(meta_plan_own_move(&t_plan, &(struct meta_candidates *){ NULL }, &p, to.at, to.len));
+}
+
+/* In the second case, the brokers report their logs. */
+START_TEST(an_unfinished_copy_is_elected_only_by_command)
+{
+	have("t", IDS(1, 2), 1, "unclean.leader.election.enable", "true");
+	for (int32_t id = 1; id <= 4 && _i == 1; id++)
+		register_reporting(id, 100);
+	meta_fence_broker(&t_plan, 2);
+	own_move(IDS(1, 4));
+	meta_fence_broker(&t_plan, 1);
+	report_committed(4, META_LOG_CRASHED, 5);
+	ck_assert_int_eq(now("t", 0).leader, -1);
+	ck_assert_int_eq(elect("t", 0, 1), RK_OK);
+	ck_assert_int_eq(now("t", 0).leader, 4);
+}
+END_TEST
+
+START_TEST(an_own_move_gives_new_partitions_no_extra_replica)
+{
+	struct kp_create_partitions_req_topics t = { .name = rk_lit("t"), .count = 2, .assignments = { NULL, -1 } };
+	struct kp_create_partitions_req q = { .topics = { &t, 1 }, .timeout_ms = 1000 };
+	struct kp_create_partitions_res res = { 0 };
+
+	have("t", IDS(1, 2, 3), 1, NULL, NULL);
+	own_move(IDS(1, 4, 3));
+	meta_create_partitions(&t_plan, 3, &q, &res);
+	ck_assert_int_eq(res.results.at[0].error_code, 0);
+	ck_assert_int_eq(now("t", 1).replicas.len, 3);
+}
+END_TEST
+
 /* The log has the leader epoch 0 up to offset 5, and then this one. */
 static void
 report_branch(int32_t broker, int32_t leader_epoch, int64_t high, int64_t end)
@@ -1124,6 +1165,8 @@ main(void)
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
 	tcase_add_test(c, a_raise_repeats_the_election);
 	tcase_add_test(c, an_election_without_proof_is_unclean);
+	tcase_add_loop_test(c, an_unfinished_copy_is_elected_only_by_command, 0, 2);
+	tcase_add_test(c, an_own_move_gives_new_partitions_no_extra_replica);
 	tcase_add_loop_test(c, a_dropped_branch_does_not_replace_copied_records, 0, 3);
 	tcase_add_loop_test(c, deleted_records_show_no_branch, 0, 3);
 	tcase_add_test(c, only_an_operator_replaces_an_offline_last_leader);

@@ -251,6 +251,15 @@ choose(const struct work *w)
 	return META_NO_LEADER;
 }
 
+/* A replica that the controller has added by itself may have only a small part of the log. Without the move, the
+ * partition would wait for another replica, so only the operator's command makes this one a candidate. */
+static bool
+is_unfinished_copy(const struct work *w, int32_t id)
+{
+	return w->how->election != META_UNCLEAN && w->rules->own_move
+	    && meta_has(w->now.adding_replicas.at, w->now.adding_replicas.len, id) && !meta_is_electable(&w->now, id);
+}
+
 static int32_t
 elect_by_metadata(struct work *w)
 {
@@ -271,7 +280,7 @@ elect_by_metadata(struct work *w)
 		return o->last_known_elr.at[0];
 	}
 	for (int32_t i = 0; w->unclean && i < n->replicas.len; i++)
-		if (live(w, n->replicas.at[i])) {
+		if (live(w, n->replicas.at[i]) && !is_unfinished_copy(w, n->replicas.at[i])) {
 			w->unclean_won = true;
 			return n->replicas.at[i];
 		}

@@ -15,6 +15,7 @@ struct meta_election_rules {
 	bool elr;          /* eligible.leader.replicas.version is 1 or more */
 	bool unclean;      /* unclean.leader.election.enable */
 	bool shrink_bumps; /* the metadata.version raises the leader epoch when the ISR shrinks */
+	bool own_move;     /* the controller has started the partition's reassignment by itself */
 	/* min.insync.racks, as the functions of the same names in src/meta/racks/racks.h. */
 	bool (*under_min_racks)(const struct meta_election_rules *, const struct kp_partition_record *);
 	bool (*has_rack_elr)(const struct meta_election_rules *, const struct kp_partition_record *);
