@@ -31,7 +31,7 @@ const char *cmd_moves_twice(struct rk_arena *, const struct cmd_move *, uint32_t
 rk_must_use bool cmd_admin_moves(struct cmd_client *, struct cmd_move **, uint32_t *count);
 void cmd_moves_mark(const struct cmd_move *, uint32_t count, struct cmd_view *);
 
-/* The partitions of moves (to is not looked at), or all of them when there are none; type 0:
+/* The partitions of moves (to is not looked at), or all of them if count is -1; type 0:
  * preferred leaders, 1: unclean. What the answer tells is added to got, in its order. */
 struct cmd_elected {
 	struct rk_str topic;

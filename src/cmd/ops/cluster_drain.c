@@ -180,6 +180,9 @@ tell(struct drain *d)
 
 	printf("Broker %d%s holds %u replicas and leads %u of them.\n", d->id,
 	    d->fenced ? ", which is down," : "", d->replicas, d->leads);
+	double preferred = d->e.broker[cmd_survey_site(d->s, d->id) - d->s->site].before[META_LOAD_LEADS];
+	if (d->leaving > 0 && preferred != d->leads)
+		printf("It is the preferred leader of %.0f, which is what the column LEADS counts.\n", preferred);
 	if (d->leaving > 0)
 		printf("%u replicas (%s) go to other brokers:", d->leaving, cmd_bytes(d->bytes, size));
 	for (uint32_t i = 0; d->leaving > 0 && i < d->s->sites; i++) {

@@ -3,7 +3,7 @@
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/ops/triage.h"
 
-enum { TICK_MS = 50, MEMORY_MAX = 1 << 30, TIMEOUT_MAX_MS = 3600000 };
+enum { TICK_MS = 50, RETRY_MS = 250, MEMORY_MAX = 1 << 30, TIMEOUT_MAX_MS = 3600000 };
 
 static void
 launch(struct cmd_triage *t, struct cmd_probe probe)
@@ -78,6 +78,22 @@ launch_http(struct cmd_triage *t, uint32_t index)
 	launch_at(t, CMD_PROBE_HTTP, rk_str_of(at.host), at.port, p->id);
 }
 
+/* A broker that is starting refuses connections, so a refusal from the beginning of the triage says nothing about its
+ * address at the end. The failure stands until a connection succeeds. */
+static void
+retry_refused(struct cmd_triage *t, struct cmd_probe *p)
+{
+	int64_t started_ms = p->started_ms;
+
+	if (p->kind != CMD_PROBE_BROKER || !p->unreachable || p->connected || p->timed_out || p->fd >= 0
+	    || t->now_ms < rk_max(p->retry_ms, started_ms + RETRY_MS))
+		return;
+	p->retry_ms = t->now_ms + RETRY_MS;
+	p->started_ms = t->now_ms; /* for the child's measurement of the latency */
+	cmd_probe_start(t, p);
+	p->started_ms = started_ms;
+}
+
 static void
 launch_discovered(struct cmd_triage *t)
 {
@@ -89,6 +105,8 @@ launch_discovered(struct cmd_triage *t)
 	for (int32_t i = 0; !t->controllers && cluster != NULL && i < cluster->brokers.len; i++)
 		launch_at(t, CMD_PROBE_BROKER, cluster->brokers.at[i].host, cluster->brokers.at[i].port, -1);
 	launch_controllers(t);
+	for (uint32_t i = 0; i < t->probes; i++)
+		retry_refused(t, &t->probe[i]);
 	for (uint32_t i = 0; i < t->probes; i++)
 		if (t->probe[i].configs != NULL)
 			launch_http(t, i);

@@ -25,7 +25,7 @@ struct cmd_probe {
 	int32_t port;   /* -1: the address is malformed */
 	bool bootstrap; /* the user gave this address */
 	int32_t id;     /* of the node at this address; -1: unknown */
-	int64_t started_ms;
+	int64_t started_ms, retry_ms;
 
 	bool connected, responded;
 	int64_t latency_ms; /* with responded: from the start of the probe to its first response */

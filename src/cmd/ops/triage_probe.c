@@ -363,6 +363,9 @@ cmd_probe_receive(struct cmd_triage *t, struct cmd_probe *p)
 		cmd_probe_stop(p);
 		return;
 	}
+	if (p->ended && (h.kind == CONNECTED || h.kind == RESPONDED)) /* a retry has succeeded */
+		*p = (struct cmd_probe){.kind = p->kind, .address = p->address, .host = p->host, .port = p->port, .id = p->id,
+		    .bootstrap = p->bootstrap, .started_ms = t->now_ms, .pid = p->pid, .fd = p->fd};
 	switch (h.kind) {
 	case CONNECTED:
 		p->connected = true;

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import threading
 import time
 from pathlib import Path
@@ -99,6 +100,9 @@ class Site(Cluster):
     def holds(self, id):
         return sum(id in replicas for _, _, replicas, _ in self.state(TOPIC)[TOPIC])
 
+    def preferred_lead(self):
+        return until(lambda: all(leader == replicas[0] for _, leader, replicas, _ in self.state(TOPIC)[TOPIC]), 30)
+
     def wipe(self, m):
         m.kill()
         shutil.rmtree(m.data)
@@ -143,6 +147,7 @@ def test_replace(site, check, roles, dynamic):
         old = next(v["directory_id"] for v in c.quorum()["voters"] if v["id"] == 3)
         c.run(f"metadata-quorum remove-controller --controller-id 3 --controller-directory-id={old}").require()
     check.says("the job continues", c.run("cluster replace 3"), 0, "Node 3 is complete", "is a voter")
+    check("the preferred leaders lead", c.preferred_lead())
     check("the quorum and the ISRs are whole", c.voter_ids() == [1, 2, 3] and c.in_sync([TOPIC], seconds=10))
 
     second = c[1] if c.active().id != 2 else c[2]  # the quorum now needs the new voter
@@ -228,6 +233,7 @@ def test_retire(site, check):
     check.says("the quorum is not given up", c.run(f"cluster retire {other.id}"), 1, f"voter {down.id} is down", f"cluster replace {down.id}")
     check.says("a lost voter can retire", c.run(f"cluster retire {down.id} --sample 0"), 0, "survives no failure", "is retired")
     c.gone.add(down.id)
+    check("the preferred leaders lead", c.preferred_lead())
     check.says("the replication factor is not given up", c.run("cluster retire 5 --sample 0"), 1, "too few brokers would remain")
     check("that refusal has cordoned nothing", c.create("wide", 1, 3) == 0)
 
@@ -284,6 +290,7 @@ def test_restart(site, check):
     check.says("the job continues", c.run(line), 0, f"Node {second.id} has already restarted", "Restarted 3 nodes")
     check("each node has restarted once, and the active controller last", sorted(c.asked) == [1, 2, 3] and c.asked[-1] == active, c.asked)
     check.equal("before each, everything was in sync and maintenance was announced", seen, [(True, True)] * 3)
+    check("the preferred leaders lead", c.preferred_lead())
     check("the former value is back, and the file is gone", until(lambda: c.maintenance() == 12345) and not list(Path().glob("restart-*")))
 
     job = c.begin("cluster restart --nodes 1 --exec 'sleep 5'", "Restarting")
@@ -328,6 +335,22 @@ def test_kafka(kafka_libs, start_cluster, check):
     check.says("a command that restarts nothing is noticed", tool(c, "cluster restart --accept-downtime --exec true --timeout 3"), 1, "former process")
     check.says("Kafka's nodes restart", tool(c, f"cluster restart --accept-downtime {RESTART}", timeout=400), 0, "Restarted 2 nodes")
     check("the key is not left behind", MAINTENANCE not in tool(c, "configs --describe --broker-defaults").require().out)
+
+
+def test_starting_broker(start_cluster, check):
+    """The doctor must not blame the address of a broker that has begun to listen since its first attempt."""
+    c = start_cluster(roles={2: "broker", 3: "broker"}, flat=True)
+    c[1].pause()  # so that nobody fences the broker
+    c[3].kill()
+    Path("patient").write_text("request.timeout.ms=30000\n")
+    doctor = background("doctor.log", f"cluster doctor -b {c[2].addr}:9092 --sample 0 --only brokers --command-config patient")
+    with socket.socket() as stand_in:
+        stand_in.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        stand_in.bind((c[3].addr, 9092))
+        time.sleep(2)  # for the first attempt; if that comes later, the case only proves less
+        stand_in.listen(), stand_in.settimeout(25)
+        check("it connects again", stand_in.accept())
+    kill(doctor)
 
 
 # --- can-stop and drain

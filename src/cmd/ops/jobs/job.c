@@ -398,6 +398,18 @@ cmd_job_node_is_back(struct cmd_job *j, int32_t id)
 }
 
 enum cmd_step
+cmd_job_elects_preferred(struct cmd_job *j, int32_t unused)
+{
+	struct cmd_elected *elected;
+	uint32_t count;
+
+	(void)unused;
+	if (!cmd_admin_elect(&j->s.c, 0, NULL, -1, &elected, &count))
+		cmd_job_say("The preferred leaders were not elected: %s", j->s.c.why);
+	return CMD_STEP_DONE;
+}
+
+enum cmd_step
 cmd_job_voters_are_known(struct cmd_job *j, int32_t unused)
 {
 	(void)unused;

@@ -71,7 +71,7 @@ void cmd_job_close(struct cmd_job *);
 enum cmd_step { CMD_STEP_DONE, CMD_STEP_WAIT, CMD_STEP_FAILED };
 typedef enum cmd_step cmd_job_step(struct cmd_job *, int32_t id);
 /* Calls the step with new snapshots until it is done. False: a failure, timeout or signal was reported. */
-rk_must_use bool cmd_job_run(struct cmd_job *, cmd_job_step *, int32_t id);
+rk_must_use bool cmd_job_run(struct cmd_job *j, cmd_job_step *step, int32_t id);
 /* Results of a step. The reason for a wait is printed if the wait lasts. */
 enum cmd_step cmd_job_wait(struct cmd_job *, const char *fmt, ...) rk_format(2, 3);
 enum cmd_step cmd_job_fail(struct cmd_job *, const char *fmt, ...) rk_format(2, 3);
@@ -81,6 +81,8 @@ enum cmd_step cmd_job_retry(struct cmd_job *, const char *doing);
 cmd_job_step cmd_job_voters_are_known;
 /* A step that is done when the node runs, is in all its ISRs and has caught up with the quorum. */
 cmd_job_step cmd_job_node_is_back;
+/* The last step of a job that has moved leaders. A failure is only mentioned. */
+cmd_job_step cmd_job_elects_preferred;
 /* From now on, these nodes are the last to be asked for a snapshot. */
 void cmd_job_avoid(struct cmd_job *, struct cmd_ids);
 /* Sleeps, and calls tick. False: a signal came, which is reported. */

@@ -142,11 +142,13 @@ print_plan(struct replace *r, const struct cmd_peer *m)
 
 	cmd_job_say("Plan to replace %s:", cmd_job_name(j, m));
 	if (!has_started(j, m)) {
-		cmd_job_say("  %d. You start the new node, with the lost node's files in /etc/rookery and empty log "
-		    "directories. Keep the old machine off. Run on the new one:", ++step);
+		cmd_job_say("  %d. You start the new node, with the lost node's configuration and empty log "
+		    "directories. Keep the old machine off. With the Debian package, run on the new one:", ++step);
 		cmd_job_say("       runuser -u rookery -- rookery storage format --cluster-id=%s --no-initial-controllers -c "
 		    CMD_PROPERTIES, rk_shell_word(&j->s.c.arena, j->cluster_id));
 		cmd_job_say("       systemctl enable --now rookery");
+		cmd_job_say("     Without it, format with the same options and your own server.properties, and start rookery "
+		    "server.");
 	}
 	if (r->votes && !cmd_job_is_current(j, &m->voter))
 		cmd_job_say("  %d. Make the new node a voter%s.", ++step, m->is_voter ? " in place of the lost one" : "");
@@ -183,7 +185,10 @@ replace(struct replace *r, int32_t id)
 		return true;
 	if (!cmd_job_run(j, takes_place, id))
 		return false;
-	conclude(j, cmd_job_member(j, id));
+	m = cmd_job_member(j, id);
+	if (m->replicas > 0)
+		(void)cmd_job_elects_preferred(j, -1);
+	conclude(j, m);
 	return true;
 }
 

@@ -413,18 +413,6 @@ restart_batch(struct restart *r)
 	return true;
 }
 
-static enum cmd_step
-elects_preferred(struct cmd_job *j, int32_t unused)
-{
-	struct cmd_elected *elected;
-	uint32_t count;
-
-	(void)unused;
-	if (!cmd_admin_elect(&j->s.c, 0, NULL, 0, &elected, &count))
-		cmd_job_say("The preferred leaders were not elected: %s", j->s.c.why);
-	return CMD_STEP_DONE;
-}
-
 static bool
 restart_all(struct restart *r)
 {
@@ -435,7 +423,7 @@ restart_all(struct restart *r)
 			return false;
 	while (cmd_job_run(j, batch_can_stop, -1)) {
 		if (r->batched == 0)
-			return cmd_job_run(j, elects_preferred, -1);
+			return cmd_job_run(j, cmd_job_elects_preferred, -1);
 		if (!restart_batch(r))
 			return false;
 	}

@@ -102,7 +102,8 @@ stop(struct retire *r, const struct cmd_peer *m)
 	if (!r->stop_requested && m->is_up) {
 		r->stop_requested = true;
 		if (!cmd_given(&j->a, "exec")) {
-			cmd_job_say("Stop %s now. Run there: systemctl disable --now rookery", cmd_job_name(j, m));
+			cmd_job_say("Stop %s now. With the Debian package, run there: systemctl disable --now rookery",
+			    cmd_job_name(j, m));
 		} else {
 			cmd_job_say("Stopping %s.", cmd_job_name(j, m));
 			if (!cmd_job_exec(j, (struct cmd_ids){&m->id, 1}))
@@ -152,7 +153,7 @@ retire(struct retire *r, int32_t id)
 {
 	struct cmd_job *j = &r->job;
 	const struct cmd_peer *m = cmd_job_member(j, id);
-	bool dry = cmd_given(&j->a, "dry-run"), drains = m != NULL && m->broker != NULL;
+	bool dry = cmd_given(&j->a, "dry-run"), was_broker = m != NULL && m->broker != NULL, drains = was_broker;
 	uint32_t least = UINT32_MAX, futile = 0;
 
 	if (m == NULL) {
@@ -179,6 +180,8 @@ retire(struct retire *r, int32_t id)
 		    "that, then run the same command again", id);
 		return false;
 	}
+	if (was_broker)
+		(void)cmd_job_elects_preferred(j, -1);
 	cmd_job_say("Node %d is retired.", id);
 	return true;
 }
