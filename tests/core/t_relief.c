@@ -171,13 +171,51 @@ START_TEST(relief_waits_for_an_operators_move)
 }
 END_TEST
 
+/* Returns the partition whose move has begun, and cannot end because the controller hears of nothing. */
+static struct core_partition *
+first_move(void)
+{
+	disks_are(84, 10);
+	broker_config_is("rookery.balance.enable", "true");
+	for (int i = 0; i < 120; i++)
+		pass(100);
+	for (int32_t i = 0; i < 10; i++)
+		if (part("r", i)->move != NULL)
+			return part("r", i);
+	ck_abort_msg("no move has begun");
+	return NULL;
+}
+
+START_TEST(a_move_that_the_operator_cancels_is_not_repeated)
+{
+	struct core_partition *p = first_move();
+
+	ck_assert_int_eq(core_move(b.core, rk_lit("r"), p->index, rk_str_of(b.path)), RK_OK);
+	ck_assert_int_eq(after_seconds(30), 5);
+	ck_assert_int_eq(p->dir, 0);
+}
+END_TEST
+
+START_TEST(a_move_ends_when_its_destination_fills)
+{
+	struct core_partition *p = first_move();
+
+	disks.percent[1] = 81;
+	for (int i = 0; i < 10; i++)
+		pass(100);
+	ck_assert_ptr_null(p->move);
+	ck_assert_int_eq(after_seconds(30), 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { a_full_directory_is_relieved_and_then_nothing_moves,
 	    a_directory_below_the_threshold_keeps_its_replicas, relief_does_not_fill_the_other_directory,
 	    directories_on_one_file_system_exchange_nothing, relief_waits_for_the_end_of_maintenance,
-	    relief_waits_for_an_operators_move };
+	    relief_waits_for_an_operators_move, a_move_that_the_operator_cancels_is_not_repeated,
+	    a_move_ends_when_its_destination_fills };
 
 	return broker_claims("core_relief", all, rk_countof(all), setup, teardown);
 }

@@ -8,6 +8,7 @@
 enum {
 	FULL_PERCENT = 80,
 	GOAL_PERCENT = 75,
+	FAILURES_MAX = 64,   /* that are remembered */
 	NEXT_MS = 500,       /* between looks while a directory is being relieved */
 	FREEING_MS = 300000, /* after its deletion, a file keeps its space for at most this long */
 };
@@ -31,7 +32,10 @@ struct core_relief {
 	struct rk_env *env;
 	struct rk_timer timer;
 	enum { IDLE, MEASURING, SEARCHING } phase;
-	bool moves; /* the latest move is one of these, and was running at the last look */
+	struct replica moving; /* the move that was started here, and was running at the last look */
+	uint32_t source;
+	struct replica failed[FAILURES_MAX]; /* a ring */
+	uint32_t failures;
 	int64_t delete_delay_ms; /* of its topic */
 	uint32_t target;
 	struct core_cursor cursor;
@@ -55,6 +59,12 @@ room(const struct disk *d)
 	return d->space.total_bytes / 100 * GOAL_PERCENT - used(d);
 }
 
+static bool
+is_full(const struct disk *d)
+{
+	return used(d) > d->space.total_bytes / 100 * FULL_PERCENT;
+}
+
 /* While moved replicas may still have their space, the disk's figures cannot raise the excess. */
 static void
 update_excess(struct disk *d, int64_t now_ms)
@@ -62,7 +72,7 @@ update_excess(struct disk *d, int64_t now_ms)
 	if (now_ms < d->freed_ms)
 		d->excess = rk_min(d->excess, -room(d));
 	else
-		d->excess = used(d) > d->space.total_bytes / 100 * FULL_PERCENT ? -room(d) : 0;
+		d->excess = is_full(d) ? -room(d) : 0;
 }
 
 /* The smallest replica that removes the whole excess is best, and otherwise the largest. */
@@ -119,8 +129,8 @@ static void
 look_later(struct core_relief *r)
 {
 	r->phase = IDLE;
-	if (is_enabled(r->core))
-		rk_timer_set(r->core->timers, &r->timer, rk_now(r->env) + (r->moves ? NEXT_MS : CORE_RELIEF_LOOK_MS));
+	if (is_enabled(r->core) || (r->moving.bytes > 0 && !r->core->stopping))
+		rk_timer_set(r->core->timers, &r->timer, rk_now(r->env) + (r->moving.bytes > 0 ? NEXT_MS : CORE_RELIEF_LOOK_MS));
 }
 
 /* A follower outside the ISR may be far from its final size. */
@@ -130,12 +140,22 @@ may_move(const struct core_partition *p)
 	return p != NULL && !core_broken(p) && (p->leads || (p->follow != NULL && p->follow->electable));
 }
 
+static bool
+has_failed(const struct core_relief *r, const struct core_partition *p)
+{
+	for (uint32_t i = 0; i < rk_min(r->failures, (uint32_t)FAILURES_MAX); i++)
+		if (r->failed[i].index == p->index && rk_uuid_eq(r->failed[i].topic, p->topic->id))
+			return true;
+	return false;
+}
+
 static void
 consider(struct core_relief *r, struct core_partition *p)
 {
 	int64_t wanted = r->disk[p->dir].excess, bytes = wanted > 0 && may_move(p) ? core_bytes(p) : 0;
 
-	if (bytes > 0 && bytes <= room(&r->disk[r->target]) && is_better(bytes, r->best[p->dir].bytes, wanted))
+	if (bytes > 0 && bytes <= room(&r->disk[r->target]) && is_better(bytes, r->best[p->dir].bytes, wanted)
+	    && !has_failed(r, p))
 		r->best[p->dir] = (struct replica){ p->topic->id, p->index, bytes };
 }
 
@@ -155,10 +175,11 @@ start_move(struct core_relief *r, uint32_t from)
 	    p->topic->name.at, p->index, best->bytes, to);
 	for (struct disk *d = r->disk; d < r->disk + r->dirs; d++) {
 		d->gives = shares_file_system(d, full);
-		d->excess -= d->gives ? best->bytes : 0; /* also if the move fails, so that it is not repeated without end */
+		d->excess -= d->gives ? best->bytes : 0;
 	}
 	r->delete_delay_ms = p->topic->rules.file_delete_delay_ms;
-	r->moves = true;
+	r->moving = *best;
+	r->source = from;
 	if (core_move(c, p->topic->name, p->index, rk_str_of(to)) == RK_OK)
 		(void)!core_moves_keep(c); /* an error takes the directory offline */
 }
@@ -196,11 +217,37 @@ measure(void *arg)
 			d->space = (struct rk_space){ 0 };
 }
 
+static struct core_partition *
+moving_partition(const struct core_relief *r)
+{
+	return core_partition(core_topic_of(r->core, r->moving.topic), r->moving.index);
+}
+
+/* The copy can outgrow the replica's size, and so can the destination's other replicas. */
+static void
+guard_target(struct core_relief *r)
+{
+	struct core_partition *p = moving_partition(r);
+	struct st_log *future;
+	uint32_t to;
+
+	if (r->core->stopping || p == NULL || !core_moving(p, &to, &future) || to != r->target || !is_full(&r->disk[to]))
+		return;
+	rk_say(RK_WARN, "Cancelling the move of %s-%d, because the disk of %s is now over %d%% full too. Add a disk or a "
+	    "broker, or lower the retention.", p->topic->name.at, p->index, r->disk[to].path, FULL_PERCENT);
+	(void)!core_move(r->core, p->topic->name, p->index, rk_str_of(r->disk[p->dir].path));
+}
+
 static void
 measured(void *arg, enum rk_err err)
 {
 	struct core_relief *r = arg;
 
+	if (r->moving.bytes > 0) {
+		guard_target(r);
+		look_later(r);
+		return;
+	}
 	if (err != RK_OK || !may_start(r->core) || !choose_target(r)) {
 		look_later(r);
 		return;
@@ -211,13 +258,22 @@ measured(void *arg, enum rk_err err)
 	rk_timer_set(r->core->timers, &r->timer, rk_now(r->env));
 }
 
+/* A replica whose move has failed or was cancelled is not chosen again. */
 static void
 watch_move(struct core_relief *r, int64_t now_ms)
 {
-	for (struct disk *d = r->disk; r->moves && d < r->disk + r->dirs; d++)
-		if (d->gives)
-			d->freed_ms = rk_after(now_ms + FREEING_MS, r->delete_delay_ms);
-	r->moves &= !rk_list_empty(&r->core->moves);
+	const struct core_partition *p = moving_partition(r);
+
+	if (p != NULL && p->move != NULL)
+		return;
+	bool failed = p != NULL && p->dir == r->source;
+	for (struct disk *d = r->disk; d < r->disk + r->dirs; d++) {
+		d->excess += d->gives && failed ? r->moving.bytes : 0;
+		d->freed_ms = d->gives ? rk_after(now_ms + FREEING_MS, r->delete_delay_ms) : d->freed_ms;
+	}
+	if (failed)
+		r->failed[r->failures++ % FAILURES_MAX] = r->moving;
+	r->moving.bytes = 0;
 }
 
 static void
@@ -226,8 +282,9 @@ fire(struct rk_timer *timer, int64_t now_ms)
 	struct core_relief *r = rk_of(timer, struct core_relief, timer);
 
 	rk_assert(r->phase != MEASURING);
-	watch_move(r, now_ms);
-	if (!may_start(r->core)) {
+	if (r->moving.bytes > 0)
+		watch_move(r, now_ms);
+	if (r->core->stopping || (r->moving.bytes == 0 && !may_start(r->core))) {
 		look_later(r);
 	} else if (r->phase == SEARCHING) {
 		search(r, now_ms);
