@@ -115,6 +115,15 @@ START_TEST(a_slow_disk_is_judged_by_its_own_latency)
 }
 END_TEST
 
+START_TEST(so_is_one_whose_commits_take_longer_than_a_window)
+{
+	model_is(125, 150, 1);
+	run(30000, true);
+	ck_assert_int_ge(m.pace.usual_us, 100000);
+	ck_assert_int_gt(m.pace.rate, 4 * CORE_PACE_FLOOR);
+}
+END_TEST
+
 /* The commits are slow in every window in which the rate applies, so it stays at the floor. */
 START_TEST(a_copy_at_the_floor_gains_on_a_partition_that_grows_faster)
 {
@@ -215,6 +224,41 @@ START_TEST(a_backlog_delays_no_commit_of_its_own_partition_or_another)
 }
 END_TEST
 
+/* Its first fetch shows that it has all that there was at its last one, and the second that it has a backlog. */
+START_TEST(the_high_watermark_moves_on_when_a_follower_turns_out_to_be_behind)
+{
+	topic_of("t", 1, 1, all_three, 3);
+	struct core_partition *p = part("t", 0);
+	put_large(0, 1);
+	flow();
+	partition_is(1, 0, 1, without_2, 2, false);
+	broker_is(2, true);
+	put_large(0, 1);
+	third_fetches(0);
+	broker_is(2, false);
+	put_large(0, 1);
+	third_fetches(0);
+	ck_assert_int_eq(p->high, 2);
+	for (int i = 0; i < 2; i++)
+		ck_assert_int_eq(core_set_fetched(p, 2, 102, 1, 0, b.w.now_ms), RK_OK);
+	ck_assert_int_eq(p->high, 3);
+}
+END_TEST
+
+START_TEST(a_follower_that_was_just_in_sync_leaves_the_pace_to_its_leader)
+{
+	fall_behind();
+	ck_assert(is_lent(0));
+	ck_assert_int_gt(core_end(other("t", 0)), 1);
+	both_pass(10);
+	ck_assert_int_eq(core_pace_of(other("t", 0))->paid_us, 0);
+	ck_assert_int_gt(core_pace_of(part("t", 0))->paid_us, 0);
+	o.w.now_ms += t_conf->replica_lag_time_max_ms;
+	both_pass(10);
+	ck_assert_int_gt(core_pace_of(other("t", 0))->paid_us, 0);
+}
+END_TEST
+
 START_TEST(a_copy_that_has_caught_up_returns_and_joins)
 {
 	fall_behind();
@@ -274,7 +318,9 @@ main(void)
 	    a_copy_at_the_floor_gains_on_a_partition_that_grows_faster, copies_take_turns_at_one_rate,
 	    a_backlog_delays_no_commit_of_its_own_partition_or_another, a_copy_that_has_caught_up_returns_and_joins,
 	    a_replica_that_clients_wait_for_is_not_held_back, nor_is_one_that_the_isr_needs_for_its_racks,
-	    the_leader_times_a_commit_until_its_followers_have_it };
+	    the_leader_times_a_commit_until_its_followers_have_it, so_is_one_whose_commits_take_longer_than_a_window,
+	    the_high_watermark_moves_on_when_a_follower_turns_out_to_be_behind,
+	    a_follower_that_was_just_in_sync_leaves_the_pace_to_its_leader };
 
 	return broker_claims("core_pace", all, rk_countof(all), pair_begin, pair_end);
 }

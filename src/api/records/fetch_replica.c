@@ -108,11 +108,13 @@ charge_checks(struct replica_fetch *r, struct allowance a, int64_t budget_left)
 }
 
 static void
-charge_copy(struct replica_fetch *r, struct core_feed *f, struct st_log *log, int64_t bytes)
+charge_copy(struct replica_fetch *r, struct core_feed *f, int64_t end, int64_t bytes)
 {
-	int64_t log_bytes = st_log_bytes_known(log), gained = f->log_bytes > 0 ? log_bytes - f->log_bytes : 0;
+	int64_t gained = core_pace_gained(f->step.bytes, f->offset - f->step.offset, end - f->step.end);
 
-	f->log_bytes = log_bytes;
+	f->step.bytes = bytes;
+	f->step.offset = f->offset;
+	f->step.end = end;
 	r->copied += bytes;
 	core_pace_charge(core_pace_of(f->at), &r->session->steps, rk_now(r->call->shared->env), bytes, gained);
 }
@@ -179,7 +181,7 @@ records_of(struct replica_fetch *r, struct core_feed *f, struct look *l, int64_t
 	o->cleaned_offset = f->at->topic->mirror == NULL ? st_log_compacted_end(l->from.log) : 0;
 	core_count_replicated(f->at, f->session->replica, o->records.out->bytes);
 	if (a.copies)
-		charge_copy(r, f, l->from.log, (int64_t)o->records.out->bytes);
+		charge_copy(r, f, l->from.end, (int64_t)o->records.out->bytes);
 	return RK_OK;
 }
 

@@ -28,7 +28,7 @@ struct core_feed {
 	struct rk_uuid id;
 	struct rk_str name;        /* in a session that names topics so; its bytes are the feed's own */
 	int64_t offset, log_start, high, start; /* high, start: as last told; -1: never */
-	int64_t log_bytes;         /* at the last step of a copy; 0: there was none */
+	struct { int64_t bytes, offset, end; } step; /* a copy's latest: its size, its start, and the log's end then */
 	int32_t index, max_bytes, leader_epoch, last_epoch;
 	uint32_t last_epoch_id;
 	enum rk_err err;

@@ -160,6 +160,7 @@ attach(struct core_follow *f, struct core_source *s)
 	rk_assert(f->source == NULL);
 	f->source = s;
 	f->copied_high = 0;
+	s->awaited_ms = rk_max(s->count > 0 ? s->awaited_ms : 0, f->awaited_ms);
 	rk_list_add(&f->source->all, &f->all);
 	f->source->count++;
 	f->state = CORE_FOLLOWS;
@@ -182,6 +183,8 @@ choose_source(struct core_follow *f)
 
 	if (copies == (f->source != home) || f->state != CORE_FOLLOWS)
 		return;
+	if (copies && f->partition->opened_end > 0) /* an earlier process may have been in sync until this one started */
+		f->awaited_ms = rk_max(f->awaited_ms, rk_after(home->core->started_ms, home->core->conf->replica_lag_time_max_ms));
 	if (!copies)
 		RK_RARE("follow: a replica returns from the copier");
 	detach(f);
@@ -193,6 +196,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core_follow *f = p->follow;
 	int32_t self = core_of(p)->node_id, leader = r->leader;
+	int64_t lag_max_ms = core_of(p)->conf->replica_lag_time_max_ms;
 
 	rk_assert(!p->leads && p->set == NULL);
 	if (f == NULL) {
@@ -207,7 +211,9 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 	bool was_electable = f->electable;
 	f->in_elr = core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
 	f->electable = f->in_elr || core_among(r->isr.at, r->isr.len, self);
-	f->caught_up &= f->electable || !was_electable;
+	if (was_electable && !f->electable)
+		f->awaited_ms = rk_after(rk_now(core_of(p)->env), lag_max_ms);
+	f->caught_up &= f->told_epoch == p->leader_epoch && (f->electable || !was_electable);
 	(void)handle(f, (struct core_event){ .kind = CORE_ON_FOLLOW, .fresh = f->told_epoch != p->leader_epoch,
 	    .rejoins = f->electable && !was_electable });
 	if (p->tier != NULL)
@@ -572,10 +578,12 @@ charge_step(struct core_follow *f, const struct kp_fetch_res_responses_partition
 {
 	struct core_source *s = f->source;
 	int64_t grown = f->copied_high > 0 ? o->high_watermark - f->copied_high : 0;
-	double gained = (double)o->records.len * rk_min(rk_max((double)grown / (double)offsets, 0.0), 2.0);
+	int64_t now_ms = rk_now(s->core->env), gained = core_pace_gained(o->records.len, offsets, grown);
 
 	f->copied_high = o->high_watermark;
-	core_pace_charge(core_pace_of(f->partition), &s->steps, rk_now(s->core->env), o->records.len, (int64_t)gained);
+	if (now_ms < s->awaited_ms)
+		return;
+	core_pace_charge(core_pace_of(f->partition), &s->steps, now_ms, o->records.len, gained);
 	core_source_wake_at(s, s->steps.resume_ms);
 }
 

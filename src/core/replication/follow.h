@@ -42,6 +42,7 @@ struct core_follow {
 	int64_t leader_stable;      /* the leader's last stable offset, when this log last reached its high watermark */
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
 	int64_t copied_high;        /* the leader's high watermark at the last step of a copy; 0: there was none */
+	int64_t awaited_ms;         /* it was in sync so recently that a leader which runs Kafka waits for it until then */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
 	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS, CORE_DEFERRED } state;
@@ -61,6 +62,7 @@ struct core_source {
 	struct core_source *home;   /* the source whose copier this is, or itself */
 	struct core_source *copier[2]; /* NULL: none was needed yet */
 	struct core_steps steps;      /* a copier's */
+	int64_t awaited_ms;         /* the latest of its partitions': until then, only the leader paces a copier */
 	struct rk_list all, changed, paused, asking, deferred, forgotten;
 	uint32_t count, following, syncing; /* follows; those in state CORE_FOLLOWS; those that wait for the disk */
 	int32_t session_id, session_epoch;

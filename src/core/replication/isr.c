@@ -140,13 +140,15 @@ on_record(struct core_isr *s, const struct core_isr_facts *x, const struct core_
 static void
 on_fetch(const struct core_isr_facts *x, struct core_follower *f, const struct core_isr_event *e)
 {
+	bool behind = !core_isr_electable(f) && e->offset < x->high;
+
 	rk_assert(e->offset >= 0 && e->offset <= x->end);
 	rk_assert(e->epoch < 0 || e->epoch >= f->epoch);
 	if (e->offset >= x->end)
 		f->caught_ms = x->now_ms;
-	else if (f->end >= 0 && e->offset >= f->fetch_end)
+	else if (f->end >= 0 && e->offset >= f->fetch_end && (!behind || e->epoch == f->epoch))
 		f->caught_ms = rk_max(f->caught_ms, rk_max(e->at_ms, f->fetch_ms));
-	else if (!core_isr_electable(f) && e->offset < x->high) /* it has a backlog, so it is not about to join */
+	else if (behind) /* it has a backlog, so it is not about to join */
 		f->caught_ms = LONG_AGO;
 	if (f->proposed && e->epoch != f->epoch)
 		RK_RARE("isr: a proposed follower restarted");

@@ -58,7 +58,8 @@ end_window_if_due(struct core_pace *p, int64_t now_ms)
 {
 	bool copying = now_ms - p->step_ms < COPYING_MS;
 
-	if (now_ms - p->window_ms < CORE_PACE_WINDOW_MS)
+	/* At the floor, a window waits for a whole commit, which can take longer. */
+	if (now_ms - p->window_ms < (p->at_floor && p->slowest_ms < 0 ? (int64_t)TIMED_MS : CORE_PACE_WINDOW_MS))
 		return;
 	if (copying && !p->at_floor) {
 		adjust_rate(p, now_ms);
@@ -101,6 +102,12 @@ core_pace_charge(struct core_pace *p, struct core_steps *c, int64_t now_ms, int6
 		return;
 	p->limits = true;
 	c->resume_ms = rk_max(c->resume_ms, p->paid_us / 1000);
+}
+
+int64_t
+core_pace_gained(int64_t bytes, int64_t advanced, int64_t grown)
+{
+	return advanced <= 0 || grown <= 0 ? 0 : (int64_t)((double)bytes * rk_min((double)grown / (double)advanced, 2.0));
 }
 
 void

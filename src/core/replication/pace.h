@@ -57,6 +57,9 @@ void core_pace_init(struct core_pace *, int64_t now_ms);
 int64_t core_pace_step(struct core_pace *, const struct core_steps *, int64_t now_ms);
 /* So many bytes of a partition were copied. It has grown by about gained bytes since its previous step. */
 void core_pace_charge(struct core_pace *, struct core_steps *, int64_t now_ms, int64_t bytes, int64_t gained);
+/* That growth, from a step of so many bytes that advanced the copy by some offsets while the partition grew by others.
+ * A cut-off batch counts among the bytes, so the steps grow until they gain a whole batch. */
+int64_t core_pace_gained(int64_t bytes, int64_t advanced, int64_t grown);
 /* A commit that clients wait for has taken from began_ms until now. */
 void core_pace_commit(struct core_pace *, int64_t began_ms, int64_t now_ms);
 

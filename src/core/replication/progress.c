@@ -28,8 +28,9 @@ core_set_fetched(struct core_partition *p, int32_t replica, int64_t broker_epoch
 	if (further) {
 		f->progress_ms = rk_now(core_of(p)->env);
 		f->catching_up = offset < rk_max(p->high, p->set->epoch_start) || p->topic->mirror != NULL;
-		core_advance(p);
 	}
+	if (further || !f->isr) /* the high watermark may have waited for it to join */
+		core_advance(p);
 	core_lows_look(p);
 	return RK_OK;
 }

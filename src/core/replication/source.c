@@ -335,7 +335,7 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 	q->replica_state.replica_epoch = broker_epoch;
 	q->min_bytes = f->replica_fetch_min_bytes;
 	q->max_bytes = f->replica_fetch_response_max_bytes;
-	if (s->home != s) {
+	if (s->home != s && rk_now(s->core->env) >= s->awaited_ms) {
 		int64_t step = core_pace_step(&s->core->pace[s->share % s->core->dirs], &s->steps, rk_now(s->core->env));
 		q->max_bytes = (int32_t)rk_min(q->max_bytes, step);
 	}
