@@ -1,6 +1,8 @@
 /* topics.c - the topics and partitions this node knows: found by name, by id, by index. */
 #include "src/core/inside.h"
 #include "base/mem.h"
+#include "src/meta/balance/decide.h"
+#include "src/meta/balance/moves.h"
 #include "storage/log/producers.h"
 
 const struct core_lineage core_no_lineage;
@@ -266,16 +268,49 @@ worse(const struct core *c, uint32_t a, uint32_t b)
 	return of_a > of_b;
 }
 
-/* The directory with the fewest partitions, as Kafka places new ones. */
+static bool
+arrives_by_own_move(const struct core_topic *t, int32_t index)
+{
+	struct kp_partition_record r;
+	struct meta_view view;
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, SIZE_MAX);
+	meta_view_begin(t->core->image, &view);
+	bool arrives = meta_partition(&view, t->id, index, &arena, &r) && meta_mover_of(&r) == META_OWN_MOVE
+	    && META_LISTED(r.adding_replicas, t->core->node_id);
+	meta_view_end(&view);
+	rk_arena_free(&arena);
+	return arrives;
+}
+
+/* As the controller counts it. */
+static int64_t
+room_in(const struct core *c, uint32_t dir)
+{
+	struct rk_space s;
+
+	if (st_dir_failed(c->dir[dir]) || rk_space_of(c->env, st_dir_path(c->dir[dir]), &s) != RK_OK)
+		return 0;
+	return rk_max(meta_room_below(s.total_bytes, s.free_bytes, META_DISK_REPAIR), 0);
+}
+
+/* The directory with the fewest partitions, as Kafka places new ones; by_room: of those with the most room. The figures
+ * of directories on one file system differ a little, because it changes between the queries. */
 static uint8_t
-emptiest(const struct core *c)
+emptiest(const struct core *c, bool by_room)
 {
 	uint32_t best = 0;
+	int64_t most = by_room ? room_in(c, 0) : 0;
 
-	for (uint32_t i = 1; i < c->dirs; i++)
-		if (worse(c, best, i)
-		    || (!worse(c, i, best) && c->held[i] < c->held[best]))
+	for (uint32_t i = 1; i < c->dirs; i++) {
+		int64_t room = by_room ? room_in(c, i) : 0;
+		bool alike = rk_max(room - most, most - room) <= most / 1000;
+		if (worse(c, best, i) || (!worse(c, i, best) && (alike ? c->held[i] < c->held[best] : room > most))) {
 			best = i;
+			most = room;
+		}
+	}
 	rk_assert(best < c->dirs && best <= UINT8_MAX);
 	return (uint8_t)best;
 }
@@ -283,9 +318,11 @@ emptiest(const struct core *c)
 static uint8_t
 first_dir(struct core_topic *t, int32_t index)
 {
-	uint8_t usual = emptiest(t->core), preferred = core_preferred_take(&t->core->preferred, t->name, index, usual);
+	struct core *c = t->core;
+	uint8_t usual = emptiest(c, c->dirs > 1 && c->image != NULL && arrives_by_own_move(t, index));
+	uint8_t preferred = core_preferred_take(&c->preferred, t->name, index, usual);
 
-	return worse(t->core, preferred, usual) ? usual : preferred;
+	return worse(c, preferred, usual) ? usual : preferred;
 }
 
 void

@@ -6,6 +6,7 @@
  * cancellation does not want an added replica, it is also listed as removing, until the others can do without it. */
 #include "src/meta/balance/moves.h"
 #include "src/meta/image.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/racks/racks.h"
@@ -82,6 +83,32 @@ insert_leaving(struct meta_ids *all, const struct kp_partition_record *r, const 
 	}
 }
 
+/* True if the ISR and the ELR have all the copies and racks that committed records were promised. */
+static bool
+members_suffice(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r)
+{
+	struct meta_ids members;
+
+	if (!room(g, &members, r->replicas.len))
+		return false;
+	add_missing(&members, r->isr.at, r->isr.len, NULL, 0);
+	add_missing(&members, r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, NULL, 0);
+	return members.len >= rk_min(meta_min_isr(g->p, &g->brokers, topic, r), r->replicas.len)
+	    && !meta_loses_racks(g->p, topic, r->replicas.at, r->replicas.len, members.at, members.len);
+}
+
+/* Takes the unfinished copies that are no longer wanted out of the list. */
+static void
+drop_abandoned(struct meta_ids *l, const struct kp_partition_record *r, const int32_t *want, int32_t n)
+{
+	int32_t kept = 0;
+
+	for (int32_t i = 0; i < l->len; i++)
+		if (!META_LISTED(r->adding_replicas, l->at[i]) || meta_has(want, n, l->at[i]) || meta_is_electable(r, l->at[i]))
+			l->at[kept++] = l->at[i];
+	l->len = kept;
+}
+
 static enum rk_err
 retarget(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const int32_t *want,
     int32_t n,
@@ -97,6 +124,10 @@ retarget(struct reassigning *g, struct rk_str topic, const struct kp_partition_r
 	add_missing(&adding, r->adding_replicas.at, r->adding_replicas.len, NULL, 0);
 	add_missing(&adding, want, n, r->replicas.at, r->replicas.len);
 	add_missing(&removing, r->replicas.at, r->replicas.len, want, n);
+	if (own && meta_reassigning(r) && members_suffice(g, topic, r)) { /* they would go on filling their disks */
+		drop_abandoned(&adding, r, want, n);
+		drop_abandoned(&removing, r, want, n);
+	}
 	qsort(adding.at, (size_t)adding.len, sizeof *adding.at, rk_by_i32);
 	qsort(removing.at, (size_t)removing.len, sizeof *removing.at, rk_by_i32);
 	memcpy(all.at, want, (size_t)n * sizeof *want);

@@ -208,6 +208,29 @@ START_TEST(a_move_ends_when_its_destination_fills)
 }
 END_TEST
 
+/* The first directory has more partitions, and more room. Only the controller's own move lists the new replica last. */
+START_TEST(a_replica_that_the_controller_moves_here_goes_where_the_room_is)
+{
+	struct kp_partition_change_record r;
+
+	disks_are(30, 70);
+	topic_of("m", 3, 2, (const int32_t[]){ 2 }, 1);
+	kp_defaults(&kp_partition_change_record_d, &r);
+	memset(r.topic_id.id, 3, sizeof r.topic_id.id);
+	r.partition_id = 0;
+	r.replicas = (typeof(r.replicas)){ (int32_t[]){ 2, 1 }, 2 };
+	r.directories = (typeof(r.directories)){ (struct rk_uuid[2]){ { { 0 } } }, 2 };
+	r.adding_replicas = (typeof(r.adding_replicas)){ (int32_t[]){ 1 }, 1 };
+	r.removing_replicas = (typeof(r.removing_replicas)){ (int32_t[]){ 2 }, 1 };
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+	ck_assert_int_eq(part("m", 0)->dir, 0);
+	r.partition_id = 1;
+	r.replicas.at = (int32_t[]){ 1, 2 };
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+	ck_assert_int_eq(part("m", 1)->dir, 1);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -215,7 +238,7 @@ main(void)
 	    a_directory_below_the_threshold_keeps_its_replicas, relief_does_not_fill_the_other_directory,
 	    directories_on_one_file_system_exchange_nothing, relief_waits_for_the_end_of_maintenance,
 	    relief_waits_for_an_operators_move, a_move_that_the_operator_cancels_is_not_repeated,
-	    a_move_ends_when_its_destination_fills };
+	    a_move_ends_when_its_destination_fills, a_replica_that_the_controller_moves_here_goes_where_the_room_is };
 
 	return broker_claims("core_relief", all, rk_countof(all), setup, teardown);
 }

@@ -862,6 +862,40 @@ START_TEST(an_unfinished_copy_is_elected_only_by_command)
 }
 END_TEST
 
+START_TEST(an_own_cancellation_drops_a_copy_that_the_minimum_does_not_need)
+{
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "2");
+	meta_fence_broker(&t_plan, 2);
+	own_move(IDS(1, 4, 3));
+	meta_fence_broker(&t_plan, 3);
+	own_move(IDS(1, 5, 3));
+	LIST(now("t", 0), replicas, 1, 2, 5, 3);
+	own_move(IDS(1, 2, 3));
+	struct kp_partition_record p = now("t", 0);
+	LIST(p, replicas, 1, 2, 3);
+	LIST(p, eligible_leader_replicas, 3);
+	ck_assert(!meta_reassigning(&p));
+}
+END_TEST
+
+/* Only 1 and 4 have the last records. In the second case, 4 may have lost them, but may as well have them. */
+START_TEST(an_own_cancellation_keeps_a_copy_that_the_minimum_needs)
+{
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "2");
+	own_move(IDS(4, 2, 3));
+	isr_is("t", 0, IDS(1, 4));
+	meta_fence_broker(&t_plan, 4);
+	struct kp_partition_record p = now("t", 0);
+	LIST(p, eligible_leader_replicas, 4);
+	p.eligible_leader_replicas.len -= _i;
+	meta_plan_add(&t_plan, KP_PARTITION_RECORD, &p);
+	own_move(IDS(1, 2, 3));
+	LIST(now("t", 0), removing_replicas, 4);
+	isr_is("t", 0, IDS(1, 2));
+	LIST(now("t", 0), replicas, 1, 2, 3);
+}
+END_TEST
+
 START_TEST(an_own_move_gives_new_partitions_no_extra_replica)
 {
 	struct kp_create_partitions_req_topics t = { .name = rk_lit("t"), .count = 2, .assignments = { NULL, -1 } };
@@ -1166,6 +1200,8 @@ main(void)
 	tcase_add_test(c, a_raise_repeats_the_election);
 	tcase_add_test(c, an_election_without_proof_is_unclean);
 	tcase_add_loop_test(c, an_unfinished_copy_is_elected_only_by_command, 0, 2);
+	tcase_add_test(c, an_own_cancellation_drops_a_copy_that_the_minimum_does_not_need);
+	tcase_add_loop_test(c, an_own_cancellation_keeps_a_copy_that_the_minimum_needs, 0, 2);
 	tcase_add_test(c, an_own_move_gives_new_partitions_no_extra_replica);
 	tcase_add_loop_test(c, a_dropped_branch_does_not_replace_copied_records, 0, 3);
 	tcase_add_loop_test(c, deleted_records_show_no_branch, 0, 3);

@@ -228,6 +228,92 @@ START_TEST(another_imbalance_must_last)
 }
 END_TEST
 
+START_TEST(a_full_disk_is_relieved_beside_other_moves)
+{
+	brokers(4, 0);
+	given.balances = given.moving = true;
+	for (int32_t i = 0; i < 85; i++)
+		add(0, 1, 2, 10 * GB);
+	broker[1].free_bytes = broker[2].free_bytes = 500 * GB;
+	ck_assert_uint_eq(decide(), 10);
+	broker[0].leaving_bytes = 40 * GB;
+	ck_assert_uint_eq(decide(), 6);
+	broker[0].leaving_bytes = 100 * GB;
+	ck_assert_uint_eq(decide(), 0);
+	ck_assert_uint_eq(s.waits, 0);
+}
+END_TEST
+
+START_TEST(only_a_repair_fills_a_broker_beyond_the_target)
+{
+	brokers(4, 3);
+	given.balances = true;
+	add(0, 3, 1, 10 * GB);
+	ck_assert_uint_eq(decide(), 1); /* to spread the racks */
+	broker[2].free_bytes = broker[2].replica_bytes_max = 255 * GB;
+	ck_assert_uint_eq(decide(), 0);
+	ck_assert(meta_has_room(&broker[2], META_MOVE_BALANCE, 5 * GB));
+	ck_assert(!meta_has_room(&broker[2], META_MOVE_BALANCE, 10 * GB));
+	ck_assert(!meta_has_room(&broker[2], META_MOVE_DISK, 10 * GB));
+	ck_assert(meta_has_room(&broker[2], META_MOVE_REPAIR, 10 * GB));
+	lose(3);
+	ck_assert_uint_eq(decide(), 1);
+}
+END_TEST
+
+START_TEST(a_replica_must_fit_one_directory)
+{
+	brokers(4, 0);
+	add(0, 1, 2, 500 * GB);
+	lose(1);
+	broker[3].replica_bytes_max = 450 * GB;
+	only_waits_for(META_CAUSE_ROOM, 1);
+	ck_assert(!meta_has_room(&broker[3], META_MOVE_REPAIR, 500 * GB));
+	broker[3].replica_bytes_max = 500 * GB;
+	ck_assert_uint_eq(decide(), 1);
+}
+END_TEST
+
+START_TEST(a_copy_that_stops_is_told_from_one_that_lags)
+{
+	struct meta_progress p = { 0 };
+
+	ck_assert_int_eq(meta_note_progress(&p, 0, 100, 1000, 60), META_COPY_GAINS);
+	ck_assert_int_eq(meta_note_progress(&p, 10, 90, 1100, 60), META_COPY_GAINS);
+	ck_assert_int_eq(meta_note_progress(&p, 20, 95, 1159, 60), META_COPY_GAINS);
+	ck_assert_int_eq(meta_note_progress(&p, 30, 92, 1160, 60), META_COPY_LAGS);
+	ck_assert_int_eq(meta_note_progress(&p, 40, 89, 1200, 60), META_COPY_GAINS);
+	ck_assert_int_eq(meta_note_progress(&p, 40, 50, 1260, 60), META_COPY_STOPPED); /* the leader's log has shrunk */
+}
+END_TEST
+
+#define IDS(...) { (int32_t[]){ __VA_ARGS__ }, (int32_t)(sizeof((int32_t[]){ __VA_ARGS__ }) / sizeof(int32_t)) }
+
+/* Two replicas of 1,2,3 move to 4, which is in sync, and to 5, which has failed. */
+static const struct {
+	struct kp_partition_record r;
+	int32_t rack[5], target[WIDE];
+} cancelled[] = {
+	{ { .removing_replicas = IDS(1, 2), .isr = IDS(1, 2, 4) }, { NONE, NONE, NONE, NONE, NONE }, { 1, 2, 4 } },
+	{ { .removing_replicas = IDS(1, 2), .isr = IDS(1, 2, 4) }, { 0, 1, 2, 0, 1 }, { 1, 2, 3 } },
+	{ { .removing_replicas = IDS(1, 3), .isr = IDS(1, 4) }, { NONE, NONE, NONE, NONE, NONE }, { 1, 2, 4 } },
+	{ { .removing_replicas = IDS(2, 3), .isr = IDS(1, 4) }, { 2, 1, 0, 0, 1 }, { 1, 2, 4 } },
+	{ { .removing_replicas = IDS(2, 3), .isr = IDS(1, 4) }, { 2, 0, 1, 0, 1 }, { 1, 4, 3 } },
+	{ { .removing_replicas = IDS(2, 3), .isr = IDS(1, 2, 3, 4) }, { 2, 0, 1, 0, 1 }, { 1, 2, 3 } },
+};
+
+START_TEST(a_cancellation_keeps_racks_and_then_copies)
+{
+	struct kp_partition_record r = cancelled[_i].r;
+	int32_t target[5];
+
+	r.replicas = (typeof(r.replicas))IDS(1, 2, 3, 4, 5);
+	r.adding_replicas = (typeof(r.adding_replicas))IDS(4, 5);
+	ck_assert_int_eq(meta_cancel_target(&r, cancelled[_i].rack, target), WIDE);
+	ck_assert_mem_eq(target, cancelled[_i].target, sizeof cancelled[_i].target);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -242,6 +328,11 @@ main(void)
 	tcase_add_test(t, a_full_disk_waits_if_the_others_are_nearly_full);
 	tcase_add_loop_test(t, a_new_broker_gets_its_share_at_once_and_changing_sizes_then_move_nothing, 0, 100);
 	tcase_add_test(t, another_imbalance_must_last);
+	tcase_add_test(t, a_full_disk_is_relieved_beside_other_moves);
+	tcase_add_test(t, only_a_repair_fills_a_broker_beyond_the_target);
+	tcase_add_test(t, a_replica_must_fit_one_directory);
+	tcase_add_test(t, a_copy_that_stops_is_told_from_one_that_lags);
+	tcase_add_loop_test(t, a_cancellation_keeps_racks_and_then_copies, 0, rk_countof(cancelled));
 	suite_add_tcase(suite, t);
 	SRunner *r = srunner_create(suite);
 	srunner_run_all(r, CK_NORMAL);

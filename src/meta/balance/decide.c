@@ -4,6 +4,7 @@
  * changes some broker's load by a good part of the mean, and such plans have come up for a while. */
 #include "src/meta/balance/decide.h"
 #include "base/mem.h"
+#include "src/meta/balance/moves.h"
 
 static const double tolerance = 0.015, count_tolerance = 0.1, least_worth = 0.01;
 static const double least_shift = 0.025; /* so bytes stay within 4% of the mean */
@@ -12,6 +13,20 @@ int64_t
 meta_room_below(int64_t total_bytes, int64_t free_bytes, int32_t percent)
 {
 	return free_bytes - total_bytes / 100 * (100 - percent);
+}
+
+/* The bytes that it can still take, beyond those that are arriving. */
+static int64_t
+room_below(const struct meta_survey_broker *b, int32_t percent)
+{
+	return meta_room_below(b->total_bytes, b->free_bytes - b->arriving_bytes, percent);
+}
+
+bool
+meta_has_room(const struct meta_survey_broker *b, enum meta_move_reason reason, int64_t bytes)
+{
+	return b->reports && b->total_bytes > 0 && bytes <= b->replica_bytes_max
+	    && bytes <= room_below(b, reason == META_MOVE_REPAIR || bytes == 0 ? META_DISK_REPAIR : META_DISK_TARGET);
 }
 
 static void
@@ -47,18 +62,21 @@ lacks_rack(const struct meta_survey *s, const struct meta_survey_broker *b)
 	return false;
 }
 
+/* The planner also takes the spare room to spread racks, so a broker has any only while there may be repairs. */
 static void
-describe_broker(const struct meta_survey *s, const struct meta_survey_broker *b, struct meta_even_broker *to)
+describe_broker(const struct meta_survey *s, const struct meta_survey_broker *b, bool repairs,
+    struct meta_even_broker *to)
 {
-	int64_t free_bytes = b->free_bytes - b->arriving_bytes;
+	int32_t percent = repairs ? META_DISK_REPAIR : META_DISK_TARGET;
 	bool high = b->reports && meta_room_below(b->total_bytes, b->free_bytes, META_DISK_HIGH) < 0;
 
 	*to = (struct meta_even_broker){ .rack = b->rack,
 		.usable = b->active && b->reports && b->total_bytes > 0 && !lacks_rack(s, b),
-		.free_bytes = rk_max(meta_room_below(b->total_bytes, free_bytes, META_DISK_REPAIR), 0),
-		.spare_bytes = b->total_bytes / 100 * (META_DISK_REPAIR - META_DISK_TARGET) };
+		.free_bytes = rk_max(room_below(b, percent), 0), .replica_bytes_max = b->replica_bytes_max,
+		.spare_bytes = b->total_bytes / 100 * (percent - META_DISK_TARGET) };
 	if (to->usable && high && !b->relieved && may_balance(s))
-		to->excess_bytes = -meta_room_below(b->total_bytes, b->free_bytes, META_DISK_TARGET);
+		to->excess_bytes =
+		    rk_max(-meta_room_below(b->total_bytes, b->free_bytes + b->leaving_bytes, META_DISK_TARGET), 0);
 }
 
 /* More than a third of the brokers are away. An unregistered broker does not count: the operator has said that
@@ -121,7 +139,7 @@ may_even(struct meta_survey *s, uint32_t down, uint32_t unsized)
 	for (uint32_t i = 0; i < s->even.brokers && s->quiet; i++)
 		if (s->broker[i].active && !s->broker[i].reports)
 			add_wait(s, META_MOVE_BALANCE, META_CAUSE_SIZES, (int32_t)i, 0);
-	return may_balance(s) && down == 0 && s->waits == waits && unsized <= s->even.parts / 20;
+	return may_balance(s) && !s->moving && down == 0 && s->waits == waits && unsized <= s->even.parts / 20;
 }
 
 /* --- after planning */
@@ -148,7 +166,8 @@ explain_unplaced(struct meta_survey *s, const struct meta_even_part *p, int32_t 
 			cause = META_CAUSE_RACKS;
 		}
 	}
-	add_wait(s, META_MOVE_REPAIR, cause, broker, 1);
+	if (cause != META_CAUSE_BROKERS || !s->part[p - s->even.part].stalled) /* that has its own wait */
+		add_wait(s, META_MOVE_REPAIR, cause, broker, 1);
 }
 
 static void
@@ -163,7 +182,8 @@ explain(struct meta_survey *s)
 	}
 	for (uint32_t i = 0; i < s->even.brokers; i++) {
 		const struct meta_even_broker *b = &s->even.broker[i];
-		if (b->excess_bytes > 0 && b->load[META_LOAD_BYTES] >= b->before[META_LOAD_BYTES])
+		if (b->excess_bytes > 0 && s->broker[i].leaving_bytes == 0
+		    && b->load[META_LOAD_BYTES] >= b->before[META_LOAD_BYTES])
 			add_wait(s, META_MOVE_DISK, META_CAUSE_ROOM, (int32_t)i, 0);
 	}
 }
@@ -222,8 +242,6 @@ meta_decide_moves(struct meta_survey *s)
 	uint32_t down = 0, unsized = 0;
 	bool outage = has_outage(s);
 
-	for (uint32_t i = 0; i < e->brokers; i++)
-		describe_broker(s, &s->broker[i], &e->broker[i]);
 	for (uint32_t i = 0; i < e->parts; i++) {
 		const struct meta_survey_part *x = &s->part[i];
 		struct meta_even_part *p = &e->part[i];
@@ -231,7 +249,11 @@ meta_decide_moves(struct meta_survey *s)
 		p->urgency = p->lost == 0 ? 0 : INT32_MAX - x->copies;
 		down += x->down >= 0;
 		unsized += x->unsized;
+		if (x->stalled)
+			add_wait(s, x->stalled_reason, META_CAUSE_STALLED, x->stalled_on, 1);
 	}
+	for (uint32_t i = 0; i < e->brokers; i++)
+		describe_broker(s, &s->broker[i], down > 0, &e->broker[i]);
 	e->tolerance = tolerance;
 	e->count_tolerance = count_tolerance;
 	e->least_worth = least_worth;
@@ -247,4 +269,58 @@ meta_decide_moves(struct meta_survey *s)
 	}
 	explain(s);
 	list_steps(s);
+}
+
+/* --- moves in progress */
+
+enum meta_copy_state
+meta_note_progress(struct meta_progress *p, int64_t copied_bytes, int64_t left_bytes, int64_t now_ms, int64_t limit_ms)
+{
+	if (!p->watched || copied_bytes != p->copied_bytes) {
+		p->copied_bytes = copied_bytes;
+		p->changed_ms = now_ms;
+	}
+	if (!p->watched || left_bytes < p->least_left_bytes) {
+		p->least_left_bytes = left_bytes;
+		p->gained_ms = now_ms;
+	}
+	p->watched = true;
+	if (now_ms - p->changed_ms >= limit_ms)
+		return META_COPY_STOPPED;
+	return now_ms - p->gained_ms >= limit_ms ? META_COPY_LAGS : META_COPY_GAINS;
+}
+
+/* True if, in that slot, the replica would be the only one in its rack. Replicas are named by their index. */
+static bool
+adds_rack(const int32_t *rack, const int32_t *chosen, int32_t count, int32_t slot, int32_t replica)
+{
+	for (int32_t i = 0; i < count; i++)
+		if (i != slot && rack[chosen[i]] == rack[replica])
+			return false;
+	return rack[replica] >= 0;
+}
+
+int32_t
+meta_cancel_target(const struct kp_partition_record *r, const int32_t *rack, int32_t *target)
+{
+	const int32_t *id = r->replicas.at;
+	int32_t count = 0;
+
+	for (int32_t i = 0; i < r->replicas.len; i++)
+		if (!META_LISTED(r->adding_replicas, id[i]))
+			target[count++] = i;
+	for (int32_t i = 0; i < r->replicas.len; i++) {
+		if (!META_LISTED(r->adding_replicas, id[i]) || !META_LISTED(r->isr, id[i]))
+			continue;
+		int32_t slot = -1;
+		for (int32_t k = 0; k < count; k++)
+			if (!META_LISTED(r->isr, id[target[k]]) && (slot < 0 || META_LISTED(r->removing_replicas, id[target[k]]))
+			    && adds_rack(rack, target, count, k, i) >= adds_rack(rack, target, count, k, target[k]))
+				slot = k;
+		if (slot >= 0)
+			target[slot] = i;
+	}
+	for (int32_t k = 0; k < count; k++)
+		target[k] = id[target[k]];
+	return count;
 }

@@ -132,7 +132,10 @@ takes(const struct search *s, const struct meta_even_part *p, int32_t broker, bo
 
 	if (!b->usable || !meta_even_is_new(p, broker) || (sparing && b->excess_bytes > 0 && p->bytes > 0))
 		return false;
-	return p->bytes == 0 || s->room[broker] - p->bytes >= (sparing ? b->spare_bytes : 0) || has(p->was, p->had, broker);
+	if (p->bytes == 0 || has(p->was, p->had, broker))
+		return true;
+	return s->room[broker] - p->bytes >= (sparing ? b->spare_bytes : 0)
+	    && (b->replica_bytes_max == 0 || p->bytes <= b->replica_bytes_max);
 }
 
 /* Slot len is a new one. What leaves a broker makes no room there: it goes when its copy is whole. */

@@ -23,6 +23,7 @@ struct meta_even_broker {
 	bool leaving;        /* it is to be emptied; never usable */
 	int64_t free_bytes;  /* what arrives has to fit into this, */
 	int64_t spare_bytes; /* and to leave this much unless it must move */
+	int64_t replica_bytes_max; /* no larger replica fits one of its directories; 0: no such limit */
 	int64_t excess_bytes; /* so much should leave it, for brokers that keep their spare room */
 	double before[META_LOADS], load[META_LOADS]; /* results: without the plan, and with it */
 };

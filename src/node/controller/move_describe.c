@@ -33,6 +33,7 @@ static const struct {
 	    "somebody else is reassigning them, or has just cancelled their move",
 	    "reassignments that somebody else started are in progress" },
 	[META_CAUSE_SIZES] = { "sizes", false, "no replica has reported their size yet" },
+	[META_CAUSE_STALLED] = { "stalled", true },
 };
 
 bool
@@ -40,7 +41,7 @@ node_moves_needs_operator(const struct node_moves *m, const struct meta_wait *w)
 {
 	if (w->cause == META_CAUSE_SIZES)
 		return rk_now(m->node->env) - m->changed_ms >= SILENT_MS;
-	return w->reason != META_MOVE_BALANCE && causes[w->cause].needs_operator;
+	return (w->reason != META_MOVE_BALANCE || w->cause == META_CAUSE_STALLED) && causes[w->cause].needs_operator;
 }
 
 struct rk_str
@@ -49,6 +50,10 @@ node_moves_wait_text(const struct node_moves *m, const struct meta_wait *w, stru
 	const struct node_move_broker *b = w->broker < 0 ? NULL : &m->broker[w->broker];
 	const char *plural = w->partitions == 1 ? "" : "s";
 
+	if (w->cause == META_CAUSE_STALLED)
+		return rk_arena_print(a, "Broker %" PRId32 " has failed to catch up with %" PRId32 " partition%s that it should "
+		    "get. Check its log, its disks, its connections to the leaders, and the replication throttles.", b->id,
+		    w->partitions, plural);
 	if (w->reason == META_MOVE_DISK)
 		return rk_arena_print(a, "The disks of broker %" PRId32 " are over %d%% full, and no other broker can take a replica "
 		    "and stay below %d%%. Add a broker or disk space, or lower the retention.", b->id, META_DISK_HIGH,

@@ -188,15 +188,17 @@ make_size(struct node_moves *m, const struct meta_view *v, const struct kp_parti
 		int32_t count = (int32_t)rk_max(meta_topic_of(v, t->id, &topic) ? topic.partitions : 0, r->partition_id + 1);
 		t->size = rk_mem_grow(t->size, (size_t)count * sizeof *t->size);
 		while (t->partitions < count)
-			t->size[t->partitions++] = (struct node_move_size){ .sized_ms = RK_LONG_AGO, .copier = -1 };
+			t->size[t->partitions++] = (struct node_move_size){ .sized_ms = RK_LONG_AGO, .copier = -1,
+				.stalled_until_ms = RK_LONG_AGO };
 	}
 	return &t->size[r->partition_id];
 }
 
-/* A partition has its leader's size. A follower's stands in for a leader that does not report, such as Kafka. */
+/* A partition has its leader's size. A follower's stands in for a leader that does not report, such as Kafka.
+ * Of the replicas outside the ISR, one is followed: the target of a move, if there is one. */
 static void
 note_size(struct node_moves *m, const struct meta_view *v, const struct kp_partition_record *r, int32_t id,
-    int64_t bytes)
+    int64_t bytes, bool full)
 {
 	struct node_move_size *s = make_size(m, v, r);
 	int64_t now_ms = rk_now(m->node->env);
@@ -208,9 +210,11 @@ note_size(struct node_moves *m, const struct meta_view *v, const struct kp_parti
 		}
 		s->copier = s->copier == id ? -1 : s->copier;
 	} else if (META_LISTED(r->replicas, id) && (s->copier == id || !META_LISTED(r->replicas, s->copier)
-	    || META_LISTED(r->isr, s->copier) || now_ms - s->copied_ms >= fresh_ms(v))) {
+	    || META_LISTED(r->isr, s->copier) || now_ms - s->copied_ms >= fresh_ms(v)
+	    || (node_moves_is_copying(r, id) && !node_moves_is_copying(r, s->copier)))) {
 		s->bytes_per_s = s->copier == id ? rk_max(bytes - s->copied_bytes, 0) * 1000 / rk_max(now_ms - s->copied_ms, 1) : 0;
 		s->copier = id;
+		s->copier_full = full;
 		s->copied_bytes = bytes;
 		s->copied_ms = now_ms;
 	}
@@ -230,18 +234,19 @@ node_moves_on_report(struct api_call *c, const struct kp_report_log_dirs_req *q,
 		return RK_OK;
 	if (!meta_broker(&p->view, q->broker_id, p->arena, &registration) || registration.broker_epoch != q->broker_epoch)
 		return RK_STALE_BROKER_EPOCH;
-	if (q->total_bytes < 0 || q->free_bytes < 0)
+	if (q->total_bytes < 0 || q->free_bytes < 0 || q->replica_bytes_max < 0)
 		return RK_INVALID_REQUEST;
 	struct node_move_broker *b = node_moves_broker(m, q->broker_id);
 	b->reported_ms = rk_now(n->env);
 	b->total_bytes = rk_min(q->total_bytes, bytes_max);
 	b->free_bytes = rk_min(q->free_bytes, b->total_bytes);
+	b->replica_bytes_max = rk_min(q->replica_bytes_max, b->free_bytes);
 	b->landed_bytes = 0;
 	p->examined += (uint32_t)rk_max(q->partitions.len, 0);
 	for (int32_t i = 0; i < q->partitions.len; i++, rk_arena_reset(p->work)) {
 		const struct kp_report_log_dirs_req_partitions *x = &q->partitions.at[i];
 		if (x->size_bytes >= 0 && meta_partition(&p->view, x->topic_id, x->partition_index, p->work, &r))
-			note_size(m, &p->view, &r, q->broker_id, rk_min(x->size_bytes, partition_bytes_max));
+			note_size(m, &p->view, &r, q->broker_id, rk_min(x->size_bytes, partition_bytes_max), x->dir_full);
 	}
 	bool urgent = m->near_repair || meta_moving_count(&p->view) > 0;
 	res->wanted = urgent || n->conf->rookery_balance_enable;
@@ -279,6 +284,7 @@ struct node_move *
 node_moves_track(struct node_moves *m, const struct kp_partition_record *r, enum meta_move_reason reason)
 {
 	struct node_move *x = node_moves_find(m, r);
+	struct topic *t = find_topic(m, r->topic_id);
 
 	if (x == NULL) {
 		x = rk_new(struct node_move);
@@ -286,6 +292,9 @@ node_moves_track(struct node_moves *m, const struct kp_partition_record *r, enum
 		rk_map_add(&m->own, &x->node, hash_of(r->topic_id, r->partition_id));
 		rk_list_add(&m->all, &x->link);
 	}
+	if (t != NULL && r->partition_id < t->partitions) /* what is known may be of an earlier copy */
+		t->size[r->partition_id].copier = -1;
+	x->progress.watched = false;
 	x->reason = reason;
 	x->held_until_ms = 0;
 	x->from = x->to = -1;
@@ -295,6 +304,30 @@ node_moves_track(struct node_moves *m, const struct kp_partition_record *r, enum
 			*(META_LISTED(r->adding_replicas, id) ? &x->to : &x->from) = id;
 	}
 	return x;
+}
+
+enum meta_copy_state
+node_moves_judge(struct node_moves *m, const struct meta_view *v, const struct kp_partition_record *r,
+    struct node_move *x)
+{
+	int64_t now_ms = rk_now(m->node->env), limit_ms = rk_max(node_survey_patience_ms(m), 2 * fresh_ms(v));
+	struct node_move_size *s = make_size(m, v, r);
+	int32_t target = node_moves_is_copying(r, s->copier) ? s->copier : -1;
+
+	for (int32_t i = 0; i < r->adding_replicas.len && target < 0; i++)
+		target = node_moves_is_copying(r, r->adding_replicas.at[i]) ? r->adding_replicas.at[i] : -1;
+	if (target < 0 || r->leader < 0 || node_moves_size(m, v, r) == NULL) {
+		x->progress.watched = false;
+		return META_COPY_GAINS;
+	}
+	enum meta_copy_state state = meta_note_progress(&x->progress, s->copier == target ? s->copied_bytes : 0,
+	    node_moves_left_bytes(s, target), now_ms, limit_ms);
+	if (state != META_COPY_GAINS) {
+		s->stalled_reason = (uint8_t)x->reason;
+		s->stalled_on = target;
+		s->stalled_until_ms = now_ms + limit_ms;
+	}
+	return state;
 }
 
 void

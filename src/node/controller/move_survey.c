@@ -89,7 +89,7 @@ index_of(struct node_moves *m, int32_t id)
 	return (int32_t)(b - m->broker);
 }
 
-/* Fills was with the replicas that stay, and behind them with the unavailable ones that leave. */
+/* Fills was with the replicas that stay, and behind them with the brokers that must not get the partition. */
 static void
 read_replicas(struct node_survey *x, const struct kp_partition_record *r, const struct node_move_size *size,
     int32_t *was)
@@ -101,10 +101,10 @@ read_replicas(struct node_survey *x, const struct kp_partition_record *r, const 
 	for (int32_t i = 0; i < r->replicas.len; i++) {
 		int32_t id = r->replicas.at[i], b = index_of(m, id);
 		int64_t down_ms = node_moves_down_ms(m, r, i);
-		if (META_LISTED(r->removing_replicas, id))
-			continue;
 		if (down_ms == INT64_MAX && !META_LISTED(r->isr, id))
 			m->broker[b].lagging_bytes += node_moves_left_bytes(size, id);
+		if (META_LISTED(r->removing_replicas, id))
+			continue;
 		if (node_moves_is_copying(r, id))
 			x->moving_bytes += node_moves_left_bytes(size, id);
 		if (down_ms != INT64_MAX && p->lost == 0)
@@ -117,6 +117,12 @@ read_replicas(struct node_survey *x, const struct kp_partition_record *r, const 
 	for (int32_t i = 0; i < r->replicas.len; i++)
 		if (META_LISTED(r->removing_replicas, r->replicas.at[i]) && node_moves_down_ms(m, r, i) != INT64_MAX)
 			was[p->had + p->barred++] = index_of(m, r->replicas.at[i]);
+	part->stalled = size != NULL && rk_now(m->node->env) < size->stalled_until_ms
+	    && !META_LISTED(r->isr, size->stalled_on);
+	if (part->stalled) {
+		part->stalled_reason = size->stalled_reason;
+		part->stalled_on = was[p->had + p->barred++] = index_of(m, size->stalled_on);
+	}
 }
 
 static bool
@@ -128,20 +134,21 @@ read_partition(void *arg, const struct kp_partition_record *r)
 	const struct node_move_size *size = node_moves_size(m, &reading->view, r);
 	const struct node_move *own = node_moves_find(m, r);
 	enum meta_mover mover = meta_mover_of(r);
-	int32_t *was = rk_arena_get(&x->arena, 2 * (size_t)r->replicas.len, sizeof *was);
+	int32_t *was = rk_arena_get(&x->arena, 2 * (size_t)r->replicas.len + 1, sizeof *was);
 
 	if (was == NULL || x->s.even.parts == x->capacity)
 		return false;
 	if (mover == META_OWN_MOVE && own == NULL)
 		adopt(m, r);
-	x->s.quiet &= mover != META_OWN_MOVE;
+	x->s.moving |= mover == META_OWN_MOVE;
 	x->s.others |= mover == META_OTHER_MOVE;
 	x->s.part[x->s.even.parts] = (struct meta_survey_part){ .place = { r->topic_id, r->partition_id }, .down = -1,
 		.copies = r->isr.len, .leaderless = r->leader < 0, .unsized = size == NULL,
 		.busy = mover == META_OTHER_MOVE || (own != NULL && own->held_until_ms != 0),
 		.settled = mover == META_NOT_MOVING && r->leader >= 0 && r->isr.len == r->replicas.len };
 	struct meta_even_part *p = &x->s.even.part[x->s.even.parts];
-	*p = (struct meta_even_part){ .was = was, .at = was + r->replicas.len, .bytes = size == NULL ? 0 : size->bytes };
+	*p = (struct meta_even_part){ .was = was, .at = was + r->replicas.len + 1,
+		.bytes = size == NULL ? 0 : size->bytes };
 	read_replicas(x, r, size, was);
 	p->want = p->had;
 	x->s.even.parts += p->had > 0;
@@ -163,14 +170,15 @@ read_brokers(struct node_survey *x, const struct meta_view *v)
 		b->failed_ms = b->failed_seen ? b->failed_ms : INT64_MAX;
 		x->s.broker[i] = (struct meta_survey_broker){ .id = b->id, .rack = b->rack, .registered = b->registered,
 			.fenced = b->fenced, .active = b->active, .reports = node_moves_reports(m, v, b),
-			.total_bytes = b->total_bytes, .free_bytes = b->free_bytes,
-			.arriving_bytes = b->lagging_bytes + b->landed_bytes,
+			.total_bytes = b->total_bytes, .free_bytes = b->free_bytes, .replica_bytes_max = b->replica_bytes_max,
+			.arriving_bytes = b->lagging_bytes + b->landed_bytes, .leaving_bytes = b->leaving_bytes,
 			.relieved = b->reported_ms - b->relieved_ms - DELETION_MS < c->log_segment_delete_delay_ms };
 	}
 	x->s.repairs = c->rookery_repair_delay_ms >= 0;
 	x->s.balances = c->rookery_balance_enable;
 	x->s.paused = node_moves_paused(m);
-	x->s.quiet &= now_ms - m->changed_ms >= QUIET_MS && m->running == 0;
+	x->s.quiet = now_ms - m->changed_ms >= QUIET_MS;
+	x->s.moving |= m->running > 0;
 	x->s.accepts_uneven = m->uneven_ms == INT64_MAX || now_ms - m->uneven_ms < node_survey_patience_ms(m);
 }
 
@@ -186,7 +194,7 @@ begin(struct node_moves *m, const struct meta_view *v)
 	x->s.part = rk_mem_grow(NULL, x->capacity * sizeof *x->s.part);
 	x->s.even.part = rk_mem_grow(NULL, x->capacity * sizeof *x->s.even.part);
 	x->s.step = rk_mem_grow(NULL, x->capacity * sizeof *x->s.step);
-	x->s.quiet = m->running == 0 && m->plan == NULL;
+	x->s.moving = m->running > 0 || m->plan != NULL;
 	rk_arena_init(&x->arena, SIZE_MAX);
 	rk_arena_init(&x->scratch, SIZE_MAX);
 	for (struct node_move_broker *b = m->broker; b < m->broker + m->brokers; b++) {
@@ -215,7 +223,8 @@ take_waits(struct node_moves *m, struct node_survey *x)
 	memcpy(m->wait, x->s.wait, m->waits * sizeof *m->wait);
 }
 
-/* A plan that evens is carried out whole, because only the whole is known to be an improvement. */
+/* A plan that evens is carried out whole, because only the whole is known to be an improvement. It gives way to
+ * repair and relief, and to the reassignments of others, whose bytes it has not counted. */
 static void
 take(struct node_moves *m, struct node_survey *x)
 {
@@ -226,7 +235,7 @@ take(struct node_moves *m, struct node_survey *x)
 	m->moving_bytes = x->moving_bytes;
 	if (x->s.judged)
 		m->uneven_ms = !x->s.uneven ? INT64_MAX : x->s.even.only_leaving ? rk_min(m->uneven_ms, now_ms) : RK_LONG_AGO;
-	if (x->s.steps == 0 && m->plan != NULL && m->plan->s.repair_steps == 0) {
+	if (x->s.steps == 0 && !x->s.others && m->plan != NULL && m->plan->s.repair_steps == 0) {
 		node_survey_free(x);
 		return;
 	}

@@ -1,8 +1,9 @@
 /* moves.c - starts the moves that a survey has queued, a few for each broker, and watches those in progress.
  *
  * A move replaces replicas one for one, and src/meta/election ends it when the new ones are in sync. This file only
- * cancels it: when its target fails or fills, when the replica that it repairs is back in sync, or when balancing is
- * turned off. A partition without a leader is never changed, because its election needs every replica that it has. */
+ * cancels it: when its target fails, fills or stops copying, when the replica that it repairs is back in sync, or when
+ * balancing is turned off. A partition without a leader is never changed, because its election needs every replica that
+ * it has. */
 #include "base/logging/rare.h"
 #include "base/mem.h"
 #include "base/say.h"
@@ -38,11 +39,14 @@ redirect(struct pass *g, struct kp_partition_record *r, const int32_t *target, i
 }
 
 static void
-count_arrivals(struct pass *g, const struct kp_partition_record *r, struct node_move *x)
+count_bytes(struct pass *g, const struct kp_partition_record *r, struct node_move *x)
 {
 	const struct node_move_size *size = node_moves_size(g->m, &g->plan->view, r);
 
 	x->bytes = size == NULL ? x->bytes : size->bytes;
+	for (int32_t i = 0; i < r->removing_replicas.len; i++)
+		if (!META_LISTED(r->adding_replicas, r->removing_replicas.at[i]))
+			node_moves_broker(g->m, r->removing_replicas.at[i])->leaving_bytes += x->bytes;
 	for (int32_t i = 0; i < r->adding_replicas.len; i++) {
 		if (!node_moves_is_copying(r, r->adding_replicas.at[i]))
 			continue;
@@ -58,7 +62,10 @@ static bool
 has_failed_target(struct pass *g, const struct kp_partition_record *r)
 {
 	struct node_moves *m = g->m;
+	const struct node_move_size *size = node_moves_size(m, &g->plan->view, r);
 
+	if (size != NULL && size->copier_full && node_moves_is_copying(r, size->copier))
+		return true;
 	for (int32_t i = 0; i < r->replicas.len; i++) {
 		if (!node_moves_is_copying(r, r->replicas.at[i]))
 			continue;
@@ -81,25 +88,17 @@ originals_are_in_sync(const struct kp_partition_record *r)
 	return true;
 }
 
-/* Returns to the original replicas. But a new replica that is in sync stays in the place of one that is not. */
 static void
 cancel(struct pass *g, struct kp_partition_record *r, struct node_move *x)
 {
-	int32_t *target = rk_arena_get(g->plan->work, (size_t)r->replicas.len, sizeof *target), count = 0, gains = 0, gaps = 0;
+	int32_t *target = rk_arena_get(g->plan->work, 2 * (size_t)r->replicas.len, sizeof *target);
 
-	for (int32_t i = 0; i < r->replicas.len; i++) {
-		int32_t id = r->replicas.at[i];
-		bool added = META_LISTED(r->adding_replicas, id), leaves = META_LISTED(r->removing_replicas, id);
-		gains += added && !leaves && META_LISTED(r->isr, id);
-		gaps += !added && leaves && !META_LISTED(r->isr, id);
-	}
-	gains = gaps = (int32_t)rk_min(gains, gaps);
-	for (int32_t i = 0; target != NULL && i < r->replicas.len; i++) {
-		int32_t id = r->replicas.at[i];
-		bool leaves = META_LISTED(r->removing_replicas, id), in_sync = META_LISTED(r->isr, id);
-		if (META_LISTED(r->adding_replicas, id) ? !leaves && in_sync && gains-- > 0 : !leaves || in_sync || gaps-- <= 0)
-			target[count++] = id;
-	}
+	if (target == NULL)
+		return;
+	int32_t *rack = target + r->replicas.len;
+	for (int32_t i = 0; i < r->replicas.len; i++)
+		rack[i] = node_moves_broker(g->m, r->replicas.at[i])->rack;
+	int32_t count = meta_cancel_target(r, rack, target);
 	g->m->cancelled += count > 0 && redirect(g, r, target, count, x->reason);
 }
 
@@ -139,27 +138,32 @@ watch(struct pass *g, struct node_move *x)
 		return;
 	}
 	m->running++;
+	bool stopped = node_moves_judge(m, &g->plan->view, &r, x) == META_COPY_STOPPED;
 	if (r.leader < 0 || x->to < 0)
 		return;
-	if (has_failed_target(g, &r)) {
+	if (stopped || has_failed_target(g, &r)) {
 		RK_RARE("moves: the target of a move fails");
 		cancel(g, &r, x);
 	} else if ((x->reason == META_MOVE_REPAIR || !m->node->conf->rookery_balance_enable) && originals_are_in_sync(&r)) {
 		RK_RARE("moves: a move is no longer needed");
 		cancel(g, &r, x);
 	}
-	count_arrivals(g, &r, x);
+	count_bytes(g, &r, x);
 }
 
 /* --- the queue */
 
+/* A broker may put all the replicas that it is copying into one directory. */
 static bool
 has_slots(const struct node_moves *m, const struct meta_even_part *p)
 {
 	for (int32_t i = 0; i < p->len; i++) {
 		const struct node_move_broker *b = &m->broker[p->at[i]];
-		if (b->arriving >= BROKER_MOVES && !meta_even_has(p->was, p->had, p->at[i])
-		    && (b->arriving >= BROKER_SMALL_MOVES || b->arriving_bytes + p->bytes > BROKER_SMALL_BYTES))
+		int64_t bytes = b->arriving_bytes + p->bytes;
+		if (b->arriving == 0 || meta_even_has(p->was, p->had, p->at[i]))
+			continue;
+		if (bytes + b->landed_bytes > b->replica_bytes_max || b->arriving >= BROKER_SMALL_MOVES
+		    || (b->arriving >= BROKER_MOVES && bytes > BROKER_SMALL_BYTES))
 			return false;
 	}
 	return true;
@@ -191,12 +195,11 @@ is_still_needed(struct node_moves *m, const struct kp_partition_record *r, const
 }
 
 static bool
-has_room(struct pass *g, const struct node_move_broker *b, int64_t bytes)
+has_room(struct pass *g, const struct node_move_broker *b, enum meta_move_reason reason, int64_t bytes)
 {
-	int64_t free_bytes = b->free_bytes - b->arriving_bytes - b->landed_bytes;
-
-	return node_moves_reports(g->m, &g->plan->view, b) && b->total_bytes > 0
-	    && meta_room_below(b->total_bytes, free_bytes, META_DISK_REPAIR) >= bytes;
+	return meta_has_room(&(struct meta_survey_broker){ .reports = node_moves_reports(g->m, &g->plan->view, b),
+	    .total_bytes = b->total_bytes, .free_bytes = b->free_bytes, .replica_bytes_max = b->replica_bytes_max,
+	    .arriving_bytes = b->arriving_bytes + b->landed_bytes }, reason, bytes);
 }
 
 static void
@@ -212,12 +215,13 @@ start(struct pass *g, const struct meta_survey_part *step, const struct meta_eve
 	const struct node_move_size *size = node_moves_size(m, &g->plan->view, &r);
 	for (int32_t i = 0; i < p->len; i++) {
 		target[i] = m->broker[p->at[i]].id;
-		if (!meta_even_has(p->was, p->had, p->at[i]) && (size == NULL || !has_room(g, &m->broker[p->at[i]], size->bytes)))
+		if (!meta_even_has(p->was, p->had, p->at[i])
+		    && (size == NULL || !has_room(g, &m->broker[p->at[i]], step->reason, size->bytes)))
 			return;
 	}
 	if (!redirect(g, &r, target, p->len, step->reason) || meta_mover_of(&r) != META_OWN_MOVE)
 		return;
-	count_arrivals(g, &r, node_moves_find(m, &r));
+	count_bytes(g, &r, node_moves_find(m, &r));
 	m->started[step->reason]++;
 	m->running++;
 }
@@ -264,7 +268,7 @@ plan_moves(struct node_errand *e, struct meta_plan *p)
 	if (m->epoch < 0)
 		return;
 	for (struct node_move_broker *b = m->broker; b < m->broker + m->brokers; b++)
-		b->arriving_bytes = b->arriving = 0;
+		b->leaving_bytes = b->arriving_bytes = b->arriving = 0;
 	m->running = 0;
 	rk_list_each_safe(&m->all, link, next) {
 		watch(&g, rk_of(link, struct node_move, link));
@@ -283,7 +287,7 @@ log_progress(struct node_moves *m)
 
 	if (m->cancelled > 0)
 		rk_say(RK_INFO, "Cancelled the moves of %" PRIu32 " partitions: they are no longer needed, or their target has "
-		    "failed or is full.", m->cancelled);
+		    "failed, is full or has stopped copying.", m->cancelled);
 	if (m->wave_ms == INT64_MAX && m->running > 0) {
 		m->wave_ms = now_ms;
 		if (repairs + disks + m->started[META_MOVE_BALANCE] > 0)

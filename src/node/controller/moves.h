@@ -25,11 +25,12 @@ struct node_move_broker { /* each ID that was registered or a replica in this ep
 	int64_t away_ms;   /* since when it is fenced or unregistered; INT64_MAX: it is not */
 	int64_t failed_ms; /* since when it has a replica in an offline directory; the same */
 	bool failed_seen;  /* by the survey in progress */
-	int64_t reported_ms, total_bytes, free_bytes;
+	int64_t reported_ms, total_bytes, free_bytes, replica_bytes_max;
 	int64_t landed_bytes; /* of the moves to it that ended after that report */
 	int64_t relieved_ms;  /* when a move from it last ended */
 	int32_t arriving;     /* own moves that copy to it, */
 	int64_t arriving_bytes; /* and what they have left */
+	int64_t leaving_bytes;  /* of the replicas that own moves take from it */
 	int64_t lagging_bytes;  /* the same for all its replicas outside the ISR, by the survey in progress */
 };
 
@@ -37,6 +38,10 @@ struct node_move_size {
 	int64_t bytes, sized_ms;
 	int32_t copier; /* a replica outside the ISR, which has so much */
 	int64_t copied_bytes, copied_ms, bytes_per_s;
+	bool copier_full;       /* the disk of that replica's directory */
+	uint8_t stalled_reason; /* of a move that has failed to catch up, */
+	int32_t stalled_on;     /* whose target does not get the partition again */
+	int64_t stalled_until_ms;
 };
 
 struct node_move { /* an own move; or one that somebody cancelled, so that it does not start again at once */
@@ -46,6 +51,7 @@ struct node_move { /* an own move; or one that somebody cancelled, so that it do
 	enum meta_move_reason reason;
 	int32_t from, to;      /* a broker that leaves, and one that is added; -1: the move is being cancelled */
 	int64_t bytes;
+	struct meta_progress progress;
 	int64_t held_until_ms; /* 0: it is in progress */
 };
 
@@ -107,6 +113,9 @@ bool node_moves_is_lost(const struct node_moves *, int64_t down_ms);
 const struct node_move_size *node_moves_size(const struct node_moves *, const struct meta_view *,
     const struct kp_partition_record *);
 int64_t node_moves_left_bytes(const struct node_move_size *, int32_t broker); /* for that replica to copy */
+/* Judges the copy of an own move, and notes in the partition's size if it has stalled. */
+enum meta_copy_state node_moves_judge(struct node_moves *, const struct meta_view *, const struct kp_partition_record *,
+    struct node_move *);
 void node_moves_forget_topic(struct node_moves *, struct rk_uuid);
 void node_moves_forget_facts(struct node_moves *);
 bool node_moves_paused(const struct node_moves *);

@@ -6,7 +6,7 @@
 #include "base/sched/sched.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/report_log_dirs.h"
-#include "src/meta/balance/even.h"
+#include "src/meta/balance/decide.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/senders/senders.h"
@@ -21,6 +21,7 @@ struct node_dir_reports {
 	bool wanted, more; /* the controller wants sizes; this report has further ones */
 	uint64_t place;    /* the next topic, for core_topic_from */
 	uint32_t index;    /* its next partition */
+	bool full[UINT8_MAX + 1]; /* for each directory */
 };
 
 static bool
@@ -39,15 +40,23 @@ has_other_brokers(struct node *n)
 }
 
 static void
-measure_space(struct node *n, struct kp_report_log_dirs_req *q)
+measure_space(struct node_dir_reports *x)
 {
+	struct node *n = x->node;
+	struct kp_report_log_dirs_req *q = &x->request;
 	struct rk_space *space = rk_mem_get((core_dirs(n->core) + 1) * sizeof *space);
 	uint32_t count = 0;
 
+	q->replica_bytes_max = 0;
 	for (uint32_t i = 0; i < core_dirs(n->core); i++) {
 		struct st_dir *d = core_dir(n->core, i);
-		count += !st_dir_failed(d) && !conf_cordoned(n->conf, st_dir_path(d))
-		    && rk_space_of(n->env, st_dir_path(d), &space[count]) == RK_OK;
+		struct rk_space s;
+		bool known = !st_dir_failed(d) && rk_space_of(n->env, st_dir_path(d), &s) == RK_OK;
+		x->full[i] = known && meta_room_below(s.total_bytes, s.free_bytes, META_DISK_FULL) < 0;
+		if (!known || conf_cordoned(n->conf, st_dir_path(d)))
+			continue;
+		space[count++] = s;
+		q->replica_bytes_max = rk_max(q->replica_bytes_max, meta_room_below(s.total_bytes, s.free_bytes, META_DISK_REPAIR));
 	}
 	struct rk_space sum = meta_even_space(space, count);
 	q->total_bytes = sum.total_bytes;
@@ -72,7 +81,8 @@ list_sizes(struct node_dir_reports *x)
 			if (p == NULL || core_offline(p))
 				continue;
 			q->partitions.at[q->partitions.len++] = (struct kp_report_log_dirs_req_partitions){
-				.topic_id = t->id, .partition_index = p->index, .size_bytes = core_bytes(p) };
+				.topic_id = t->id, .partition_index = p->index, .size_bytes = core_bytes(p),
+				.dir_full = x->full[p->dir] };
 			if (q->partitions.len == PARTITIONS_MAX || !rk_slice_more(&n->timers, &slice, RK_WORK_NODE))
 				return true;
 		}
@@ -109,7 +119,7 @@ send_request(struct rk_timer *t, int64_t now_ms)
 	}
 	if (!x->more) {
 		x->place = x->index = 0;
-		measure_space(n, &x->request);
+		measure_space(x);
 	}
 	x->request.broker_id = n->conf->node_id;
 	x->request.broker_epoch = n->shared.broker_epoch;

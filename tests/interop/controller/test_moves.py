@@ -4,6 +4,7 @@ import time
 
 import pytest
 
+import raw
 from cluster import ROOKERY
 from command import Result
 from waiting import TIMING, until
@@ -48,6 +49,31 @@ def test_planning_delays_no_request(start_cluster, check, partitions=100000):
 
 def run(node, *words):
     return Result(ROOKERY, "cluster", *words, "--bootstrap-server", f"{node.addr}:9092")
+
+
+@pytest.mark.long
+def test_a_stalled_move_goes_elsewhere(start_cluster, check):
+    """Broker 4 is the only free one at first, and its throttle lets nothing through after the first fetch."""
+    c = start_cluster(["rookery"] * 5, roles={1: "controller", **dict.fromkeys(range(2, 6), "broker")}, flat=True,
+                      lines=["rookery.repair.delay.ms=500", "replication.quota.window.size.seconds=3600"])
+
+    def partition():
+        _, _, replicas, isr = c.state("t")["t"][0]
+        return sorted(replicas), sorted(isr)
+
+    assert c.create("t", -1, -1, [[2, 3]], follower_replication_throttled_replicas="*") == 0 and c.in_sync(["t"], 2)
+    with c[2].conn(30) as client:
+        for _ in range(20):
+            assert client.produce("t", raw.batch([bytes(900000)]), 0)[0] == 0
+    assert Result(ROOKERY, "configs", "--bootstrap-server", f"{c[2].addr}:9092", "--alter", "--entity-type", "brokers",
+                  "--entity-name", "4", "--add-config", "follower.replication.throttled.rate=1").status == 0
+    c[5].term()
+    c[3].kill()
+    assert until(lambda: partition()[0] == [2, 3, 4], 60, 0.2)
+    c[5].start()
+    check.equal("another broker gets the replica", until(lambda: partition() == ([2, 5], [2, 5]), 180, 1), True)
+    check.equal("the doctor names the broker", run(c[2], "doctor", "--only", "moves", "--sample", "0").has(
+        1, "Broker 4 has failed to catch up with 1 partition"), True)
 
 
 @pytest.mark.long

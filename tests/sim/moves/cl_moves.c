@@ -233,7 +233,7 @@ __wrap_meta_decide_change(const struct meta_election_rules *rules, const struct 
 		return outcome;
 	for (int32_t i = 0; i < isr.len; i++)
 		unmoved += isr.at[i] != how->gone && !META_LISTED(old->adding_replicas, isr.at[i]);
-	if (state.planning)
+	if (state.planning && !state.racks) /* a cancellation gives up a new copy rather than a rack */
 		unmoved = (int32_t)rk_max(unmoved, rk_min(isr.len, staying(old)));
 	if (staying(now) != staying(old))
 		cl_fail(cl_running->cl, "partition %d: a move changes the replication factor", old->partition_id);
