@@ -1,5 +1,6 @@
 /* elect.c - leaders that are chosen because somebody asks (ElectLeaders), because time has come (preferred leaders
  * get their partitions back), or because losing records is allowed (unclean elections). */
+#include "src/meta/balance/moves.h"
 #include "src/meta/election/impaired.h"
 #include "src/meta/image.h"
 #include "protocol/desc.h"
@@ -206,7 +207,7 @@ meta_balance(struct meta_plan *p, const struct meta_impairments *impaired, uint3
 bool
 meta_elect_unclean(struct meta_plan *p, uint32_t limit)
 {
-	struct electing g = { .p = p, .how = META_UNCLEAN, .unknown = RK_STR_NULL };
+	struct electing g = { .p = p, .unknown = RK_STR_NULL };
 	struct meta_place_of *at;
 	uint32_t n = meta_places(p, META_NO_LEADER, META_LEADER, UINT32_MAX, &at);
 	struct meta_topic t;
@@ -215,12 +216,17 @@ meta_elect_unclean(struct meta_plan *p, uint32_t limit)
 		return false;
 	g.brokers = meta_candidates(p);
 	for (uint32_t i = 0; i < n && g.planned < limit; i++) {
+		struct kp_partition_record r;
 		struct rk_str why;
 		if (!meta_topic_of(&p->view, at[i].topic, &t))
 			continue;
 		struct rk_str name = rk_arena_str(p->arena, t.name);
-		if (meta_unclean_allowed(p, name))
-			(void)elect(&g, name, at[i].partition, &why);
+		if (!meta_unclean_allowed(p, name) || !meta_partition(&p->view, at[i].topic, at[i].partition, p->scratch, &r))
+			continue;
+		/* Only a command may elect the unfinished copy of an own move. */
+		g.how = meta_mover_of(&r) == META_OWN_MOVE ? META_AS_CONFIGURED : META_UNCLEAN;
+		rk_arena_reset(p->scratch);
+		(void)elect(&g, name, at[i].partition, &why);
 	}
 	return g.planned >= limit;
 }

@@ -856,6 +856,7 @@ START_TEST(an_unfinished_copy_is_elected_only_by_command)
 	own_move(IDS(1, 4));
 	meta_fence_broker(&t_plan, 1);
 	report_committed(4, META_LOG_CRASHED, 5);
+	ck_assert(!meta_elect_unclean(&t_plan, 10));
 	ck_assert_int_eq(now("t", 0).leader, -1);
 	ck_assert_int_eq(elect("t", 0, 1), RK_OK);
 	ck_assert_int_eq(now("t", 0).leader, 4);
