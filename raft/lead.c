@@ -211,6 +211,11 @@ heard_from(struct raft *r, struct raft_key from, int64_t offset)
 		return;
 	struct raft_replica *q = raft_replica(r, from);
 	rk_assert(r->role == RAFT_LEADER && q->fetch_ms <= r->now_ms && offset <= r->log_end);
+	/* A second process with a static voter's ID counts only once the first one has gone silent. */
+	if (!rk_uuid_zero(q->fetch_dir) && !rk_uuid_eq(q->fetch_dir, from.dir)
+	    && r->now_ms - q->fetch_ms <= r->conf.fetch_timeout_ms)
+		return;
+	q->fetch_dir = from.dir;
 	q->fetched = true;
 	if (offset >= 0) {
 		if (offset >= r->log_end)

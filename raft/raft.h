@@ -264,6 +264,7 @@ struct raft_replica { /* the leader's count of one */
 	int64_t end;                    /* -1: unknown */
 	int64_t fetch_ms, caught_ms;    /* -1: never */
 	int64_t leader_end;             /* at its last fetch */
+	struct rk_uuid fetch_dir;       /* of that fetch */
 };
 
 struct raft_parked {

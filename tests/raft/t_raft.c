@@ -839,11 +839,15 @@ START_TEST(a_static_voter_with_a_new_directory_counts_in_the_same_epoch)
 
 	lead_static();
 	struct raft_msg m = fetch_from(2, 1, 1);
-	m.from.dir = key(9).dir;
-	now += 100;
 	recv_msg(m);
-	for (uint32_t i = 0; raft_describe(&r, i, &row); i++)
-		ck_assert(row.voter && (row.key.id != 2 || row.fetch_ms == now));
+	int64_t counted_ms = now;
+	m.from.dir = key(9).dir;
+	for (int step = 1; step <= 2; step++) { /* first while the former directory may still be fetching */
+		now += r.conf.fetch_timeout_ms / 2 + 1;
+		recv_msg(m);
+		for (uint32_t i = 0; raft_describe(&r, i, &row); i++)
+			ck_assert(row.voter && (row.key.id != 2 || row.fetch_ms == (step == 1 ? counted_ms : now)));
+	}
 }
 END_TEST
 
