@@ -130,10 +130,14 @@ may_have_dropped_records(struct core_partition *p, const struct kp_partition_rec
 	bool electable = p->leads || (p->follow != NULL && p->follow->electable);
 	struct st_log *log;
 
-	return r->unclean_epoch > (electable ? p->lineage->unclean_epoch : 0) && core_open(p, &log) == RK_OK && log != NULL
-	    && st_log_start(log) < st_log_end(log) && st_log_record_epoch(log) < r->unclean_epoch;
+	if (r->unclean_epoch <= (electable ? p->lineage->unclean_epoch : 0))
+		return false;
+	if (core_open(p, &log) != RK_OK || log == NULL)
+		return p->found;
+	return st_log_start(log) < st_log_end(log) && st_log_record_epoch(log) < r->unclean_epoch;
 }
 
+/* In a failed directory, the next start renames the folder, and first saves the records that only the journal has. */
 static void
 keep_as_stray(struct core_partition *p)
 {
@@ -142,12 +146,17 @@ keep_as_stray(struct core_partition *p)
 
 	rk_say(RK_WARN, "The replica %s-%d has left this broker, and may have records that an unclean election dropped. "
 	    "Renaming its folder in %s to end in -stray.", p->topic->name.at, p->index, st_dir_path(d));
-	st_log_watch(log, NULL, NULL);
 	p->log = NULL;
 	p->found = false;
-	(void)!st_log_close(log); /* the files keep what they have */
-	if (st_dir_stray(d, p->topic->name, p->index) != RK_OK)
-		st_dir_fail(d, "a partition folder could not be renamed");
+	if (log != NULL) {
+		st_log_watch(log, NULL, NULL);
+		if (!st_log_broken(log) && (core_incomplete(p) || st_log_unbuffer(log) == RK_NO_SPACE))
+			st_log_abandon(log); /* closing it would fail the directory */
+		else
+			(void)!st_log_close(log);
+	}
+	if (!st_dir_failed(d) && st_dir_stray(d, p->topic->name, p->index) != RK_OK)
+		rk_say(RK_WARN, "Failed to rename that folder. Move it out of the log directory while the node is stopped.");
 	core_dirs_tick(core_of(p));
 }
 
@@ -163,7 +172,7 @@ drop_partition(struct core_partition *p, const struct kp_partition_record *r)
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
 	for (uint32_t d = 0; d < c->dirs; d++)
 		st_inventory_remove(c->dir[d], core_replica_id(p));
-	if (keeps && p->log != NULL)
+	if (keeps)
 		keep_as_stray(p);
 	else if (r != NULL || !queue_deletion(p))
 		forget_log(p);
