@@ -209,7 +209,7 @@ host_space(struct rk_env *e, const char *path, struct rk_space *out)
 	(void)e;
 	*out = (struct rk_space){ 0 };
 	if (statvfs(path, &v) != 0)
-		return host_fail(errno, "statvfs", path);
+		return errno == ENOENT ? RK_NOT_FOUND : RK_KAFKA_STORAGE_ERROR; /* no log line: workers call this too */
 	if (v.f_blocks == 0) /* ramfs and some FUSE and network file systems report no size */
 		return RK_NOT_FOUND;
 	out->total_bytes = (int64_t)v.f_blocks * (int64_t)v.f_frsize;
