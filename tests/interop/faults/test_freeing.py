@@ -16,6 +16,7 @@ from waiting import until
 
 MIB, STORAGE_ERROR, GUARD = 1 << 20, 56, 60
 SEGMENTS, BATCHES = 4, 64
+HORIZON = 300  # a slow disk may take so many seconds to free deleted files
 pytestmark = pytest.mark.parametrize("fs", ["ext4", "xfs"], indirect=True)
 
 
@@ -69,7 +70,7 @@ def test_backup(s, check):
             assert c.delete_topic("old") == 0
         assert until(lambda: not glob.glob(f"{s.node.data}/old-*"), GUARD)
         held = os.fstat(reader.fileno()).st_blocks * 512
-        check("only the segment with a reader remains to be freed", until(lambda: s.backlog() == held, GUARD))
+        check("only the segment with a reader remains to be freed", until(lambda: s.backlog() == held, HORIZON + GUARD))
         check("the reader gets the whole segment", reader.read() == before[1])
     check("it is freed when the reader is done", until(lambda: s.backlog() == 0, GUARD))
     with open(linked, "rb") as first:
@@ -77,9 +78,10 @@ def test_backup(s, check):
 
 
 def test_full_disk(s, check):
-    with open(s.segments[0], "rb"):
+    with open(s.segments[0], "rb") as reader:
         s.delete_records()
-        assert until(lambda: 0 < s.backlog() < 12 * MIB, GUARD)
+        held = os.fstat(reader.fileno()).st_blocks * 512
+        assert until(lambda: s.backlog() == held, HORIZON + GUARD), (s.backlog(), held)
         with open(os.path.join(s.disk.at, "ballast"), "wb") as ballast:
             os.posix_fallocate(ballast.fileno(), 0, s.free() - 2 * MIB)
         check("the disk fills up", any(s.produce() == STORAGE_ERROR for _ in range(500)))
