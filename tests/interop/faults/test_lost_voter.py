@@ -323,4 +323,4 @@ def test_doctor_on_new_directory_id(start_cluster):
     shutil.rmtree(c[3].data)
     c[3].format("--no-initial-controllers")
     assert c[3].start(PATIENCE)
-    assert until(lambda: "add-controller" in advice(c), PATIENCE, pause=1), advice(c)
+    assert until(lambda: "cluster replace 3" in advice(c), PATIENCE, pause=1), advice(c)
