@@ -194,7 +194,7 @@ create_new_authority(struct cmd_init *j)
 	char name[100], unique[CMD_PASSWORD + 1], day[20];
 
 	cmd_security_password(unique);
-	strftime(day, sizeof day, "%Y-%m-%d", gmtime(&(time_t){ time(NULL) }));
+	strftime(day, sizeof day, "%Y-%m-%d", gmtime_r(&(time_t){ time(NULL) }, &(struct tm){ 0 }));
 	snprintf(name, sizeof name, "authority of %.22s %s %.6s", cmd_init_state(j, "cluster.id"), day, unique);
 	cmd_authority_new(&ca, name, CMD_AUTHORITY_DAYS);
 	char *key = cmd_authority_text(&ca, true);

@@ -60,6 +60,7 @@ check_replica(const char *folder)
 	DIR *list = rc == 0 ? opendir(folder) : NULL;
 	char path[PATH_MAX];
 
+	/* cppcheck-suppress readdirCalled ; no other thread has this stream */
 	for (const struct dirent *e; list != NULL && rc == 0 && (e = readdir(list)) != NULL;)
 		if (st_text_is_written(e->d_name) && snprintf(path, sizeof path, "%s/%s", folder, e->d_name) < (int)sizeof path)
 			rc = check_replica_path(path, R_OK | W_OK);
@@ -187,6 +188,7 @@ may_own_socket(pid_t pid, unsigned long inode)
 	DIR *list = opendir(path);
 	if (list == NULL)
 		return true;
+	/* cppcheck-suppress readdirCalled ; no other thread has this stream */
 	for (const struct dirent *e; !owns && (e = readdir(list)) != NULL;) {
 		ssize_t len = readlinkat(dirfd(list), e->d_name, target, sizeof target);
 		owns = len < 0 ? errno == EACCES : rk_str_is((struct rk_str){ target, (int32_t)len }, wanted);
