@@ -37,16 +37,18 @@ SUITES = [
     ("multi-tenancy", "Add a policy", "interop/security/test_policies.py"),
     ("multi-tenancy", "(?!Add a policy).*", "interop/security/tenancy/test_tenants_manual.py"),
     ("security", r"Step \d: .*", "interop/security/test_security3.py"),
+    ("security", "Renew the cert.*|Add a name .*|Replace the cert.*|Add or remove a listener", "interop/security/test_renewal.py"),
     ("security", "User groups|Take groups .*|Keep Strimzi's .*", "interop/security/test_user_groups.py"),
     ("stretched-clusters", ".*", "interop/faults/test_racks.py"),
     ("tiered-storage", ".*", "e2e/test_tiering_tools.py"),
 ]
-# These need a container engine, a kubelet or systemd. The suite takes the same steps with what stands in for them.
+# These need a container engine, a kubelet, systemd or other hosts. The suite takes the same steps with what stands in for them.
 STAND_INS = [
     ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/dist/test_debian.py"),
     ("install", "Testcontainers", "interop/containers/test_testcontainers.py"),
     ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/test_kubernetes.py"),
     ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),
+    ("security", "Manage nodes and certificates", "interop/security/test_renewal.py"),
 ]
 # These examples are the commands of tests and benchmarks.
 TESTS = [("compatibility", "Kafka's own tests", "interop/upstream/test_upstream.py"), ("performance", ".*", "bench/test_bench.py")]
@@ -185,6 +187,18 @@ def test_cluster_commands(reader, start_cluster):
     (ready,) = take("monitoring", "Readiness")
     command, shown = ready.text.splitlines()
     reader.run(Example(command[2:].replace("10.0.0.11", "--noproxy '*' node2")), shown.partition(": 1 of 3")[0])
+
+
+def test_repair(reader, start_cluster):
+    start_cluster(["rookery"] * 3, flat=True)
+    (enable,), (moves,) = take("repair", "Repair and balancing"), take("repair", "See what moves")
+    command, first_line = moves.text.splitlines()[:2]
+    reader.run(enable, "Completed updating")
+    reader.check("the command shows the configs", until(lambda: first_line in reader.shell(command[2:])[1]))
+    (maintenance,) = take("repair", "Pause for maintenance")
+    for line, paused in zip(maintenance.text.splitlines(), (True, False), strict=True):
+        reader.run(Example(line))
+        reader.check(f"paused: {paused}", until(lambda: ("paused" in reader.shell(command[2:])[1].lower()) == paused))
 
 
 def test_usage(reader, start_cluster):
