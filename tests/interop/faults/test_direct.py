@@ -12,7 +12,7 @@ import pytest
 
 import disk_image
 import raw
-from bulk import LARGE, MIB, MIXED, SMALL, Ledger, Load, direct_bytes
+from bulk import LARGE, MIB, MIXED, SMALL, Ledger, Load, busy_directory, direct_bytes
 from cluster import ROOKERY
 from disk_image import Disk, run
 from node import Node, metric
@@ -210,9 +210,10 @@ def test_quiet_partitions(new_case, threads):
     case = new_case(f"40 quiet partitions, {threads} network threads")
     os.environ["ROOKERY_THREADS"] = threads
     case.boot(case.mount(), 40)
-    for how in "kill -9", "a power cut":
+    for n, how in enumerate(("kill -9", "a power cut")):
         load = case.load((301, 2003), in_flight=1, pause=0.005, consume=True)
-        assert until(lambda: metric(HTTP, "rookery_host_buffered_written_bytes_total") > 2 * MIB, 60), "no worker writes"
+        with busy_directory(lambda _: connect(), f"ballast-{n}"):
+            assert until(lambda: metric(HTTP, "rookery_host_buffered_written_bytes_total") > 2 * MIB, 60), "no worker writes"
         case.check("none is written directly", direct_bytes(HTTP) == 0 and not load.errors(), load.errors())
         case.crash(how, load)
     case.intact("after kill -9 and a power cut")

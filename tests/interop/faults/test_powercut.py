@@ -108,21 +108,15 @@ def wrong(expected, found):
 
 
 def start_busy(check, port, n, alternating):
-    """A new topic under enough load for the direct write path; returns once that is in use.
-
-    That path needs a busy directory, which small batches do not make on a slow machine. Long batches to another topic
-    do. That one has write.caching, so it is never written directly itself.
-    """
-    ledger, ballast, before = bulk.Ledger(f"busy-{n}"), bulk.Ledger(f"ballast-{n}"), bulk.direct_bytes(HTTP)
+    """A new topic under enough load for the direct write path; returns once that is in use."""
+    ledger, before = bulk.Ledger(f"busy-{n}"), bulk.direct_bytes(HTTP)
     with Conn(port) as c:
         assert c.create(ledger.topic, 1, [("segment.bytes", "8000000")]) == 0 and c.wait_leader(ledger.topic)
-        assert c.create(ballast.topic, 1, [("write.caching", "true")]) == 0 and c.wait_leader(ballast.topic)
-    filler = bulk.Load(ballast, lambda _: Conn(port, 60), [0], bulk.LARGE, in_flight=1, pause=0.15)
     sizes = bulk.ALTERNATING if alternating else bulk.SMALL if n % 2 else bulk.MIXED
     load = bulk.Load(ledger, lambda _: Conn(port, 60), [0], sizes, consume=True, in_flight=1 if alternating else IN_FLIGHT)
-    check(f"round {n}: a busy partition is written directly",
-          until(lambda: bulk.direct_bytes(HTTP) > before + bulk.MIB and len(ledger.promised) >= 50))
-    filler.stop()
+    with bulk.busy_directory(lambda _: Conn(port, 60), f"ballast-{n}"):
+        check(f"round {n}: a busy partition is written directly",
+              until(lambda: bulk.direct_bytes(HTTP) > before + bulk.MIB and len(ledger.promised) >= 50))
     return load
 
 

@@ -4,6 +4,7 @@ A partition is written with O_DIRECT only while it is busy and no reader lags. R
 the path off for minutes: check a ledger after the load, or use a new topic.
 """
 import collections
+import contextlib
 import functools
 import http.client
 import itertools
@@ -165,3 +166,16 @@ class Load:
                 self.ledger.note(partition, offset, serial)
                 self.position[partition] = offset + 1
                 self.consumed[partition] += 1
+
+
+@contextlib.contextmanager
+def busy_directory(connect, topic):
+    """Write buffers need a busy directory, which small batches do not make on a slow machine. So this writes long ones to
+    a new topic. It has write.caching, and therefore never uses the buffers itself."""
+    with connect(0) as c:
+        assert c.create(topic, 1, [("write.caching", "true")]) == 0 and c.wait_leader(topic)
+    load = Load(Ledger(topic), connect, [0], LARGE, in_flight=1, pause=0.1)
+    try:
+        yield
+    finally:
+        load.stop()
