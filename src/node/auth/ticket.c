@@ -138,8 +138,10 @@ node_tickets_open(struct node *n)
 void
 node_tickets_close(struct node *n)
 {
-	for (uint32_t i = 0; i < rk_countof(n->locals); i++)
+	for (uint32_t i = 0; i < rk_countof(n->locals); i++) {
 		access_locals_free(n->locals[i]);
+		n->locals[i] = NULL;
+	}
 }
 
 struct rk_str
