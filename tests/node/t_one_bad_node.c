@@ -261,12 +261,15 @@ START_TEST(a_wrong_epoch_checkpoint_truncates_nothing)
 	if (moment != WHILE_IDLE)
 		cluster_restart(2, NULL);
 	cluster_pass(5000);
+	cluster_shut_down(1); /* after a kill, a new controller would elect whichever replica it has heard from first */
+	ck_assert_int_ge(log_await(1, "The test's node stopped", 20000), 0);
 	restart_after_failover(1);
 	ck_assert_int_eq(leader(), 2);
 	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "t-0*runcat") + log_count(ANY_NODE, RK_INFO, "runcat*t-0"), 0);
 	produce(1);
 	cluster_pass(1000);
 	expect_logs(0, (7 + last_batches) * RECORDS);
+	log_clear();
 	cluster_shut_down(2);
 	ck_assert_int_ge(log_await(ANY_NODE, "The test's node stopped", 20000), 0);
 	ck_assert_int_eq(rk_env_slurp(env, path, cluster_arena(), &rebuilt), RK_OK);
