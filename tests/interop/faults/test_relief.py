@@ -5,7 +5,7 @@ import shutil
 import raw
 import schema
 from disk_image import Disk
-from waiting import until
+from waiting import LivePath, until
 
 PARTITIONS, BROKER, GUARD = 10, 4, 120
 
@@ -45,12 +45,22 @@ def test_relief(loop_device, scratch, start_node, connect, check):
         os.posix_fallocate(ballast.fileno(), 0, usage.free - usage.total * 12 // 100)
     assert len(folders(source)) == PARTITIONS and percent_full(full) > 85
 
+    small = raw.batch([b"meanwhile"])
+
+    def written():
+        """The percentage of the disk that further writes increase. The journal grows by megabytes at a time."""
+        journal = sum(path.stat().st_size for path in LivePath(source).glob("rookery-journal*"))
+        return 100 * (journal + sum(acked.values()) * len(small)) / usage.total
+
     def relieved():
-        write(raw.batch([b"meanwhile"]))
-        return percent_full(full) <= 75 and len(folders(source)) + len(folders(target)) == PARTITIONS
+        write(small)
+        return percent_full(full) <= 75 + written() - before and len(folders(source)) + len(folders(target)) == PARTITIONS
+    write(small)
+    before = written()
     configure(client, "1", "cordoned.log.dirs", cordoned)
     configure(client, "", "rookery.balance.enable", "true")
-    check("the disk ends at most 75% full, while clients write", until(relieved, GUARD), percent_full(full))
+    check("the disk ends at most 75% full, besides what clients write meanwhile", until(relieved, GUARD),
+          f"{percent_full(full):.1f}%, of which {written() - before:.1f}% are new")
     moved = folders(target)
     check("no more is moved than that takes", percent_full(full) > 70, f"{percent_full(full)}%, {moved}")
     check.equal("the cordoned directory and the one on the full disk get nothing", folders(cordoned) | folders(sibling), set())
