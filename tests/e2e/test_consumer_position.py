@@ -11,15 +11,17 @@ from pathlib import Path
 import pytest
 
 from command import background, tool
+from proxy import Proxy
 from raw import batch as raw_batch
 from waiting import until
 
 BATCHES = [[f"record-{batch}-{n:03}" for n in range(100)] for batch in range(3)]
+QUICK_GROUPS = ("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
 
 
 @pytest.fixture
 def node(start_node):
-    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+    node = start_node(*QUICK_GROUPS)
     tool(node, "topics --create --topic t").require()
     return node
 
@@ -40,28 +42,33 @@ def has_stopped_filling(pipe):
     return 0 < before == unread(pipe)
 
 
-def damage_second_batch(node):
-    segment = next(Path(node.data).glob("t-0/*.log"))
-    data = segment.read_bytes()
+def second_batch(node):
+    data = next(Path(node.data).glob("t-0/*.log")).read_bytes()
     starts = [0]
     while starts[-1] < len(data):
         starts.append(starts[-1] + 12 + int.from_bytes(data[starts[-1] + 8:starts[-1] + 12], "big"))
     assert len(starts) == len(BATCHES) + 1, starts
-    with segment.open("r+b") as file:
-        file.seek(starts[2] - 8)  # with gzip, its own checksum
-        file.write(b"X" * 8)
+    return data[starts[1]:starts[2]]
 
 
 @pytest.mark.parametrize("codec", ["none", "gzip"])
-def test_damaged_batch(node, check, codec):
+def test_damaged_batch(start_node, port, check, codec):
+    """A proxy damages the batch, because the broker does not serve one that is damaged on its disk."""
+    def respond(frame, _):
+        return frame.replace(intact, intact[:-8] + b"X" * 8) if intact else frame  # with gzip, that is its own checksum
+
     def stops(what, result, status):
         check(f"{what} names the partition and the next step", result.has(status, "cannot read a batch of t-0", "Damaged records"),
               f"status {result.status}, {result.err[:300]}")
 
+    intact = None
+    Proxy(("127.0.0.1", port + 2), ("127.0.0.1", port), respond)
+    node = start_node(*QUICK_GROUPS, f"advertised.listeners=PLAINTEXT://127.0.0.1:{port + 2}")
+    tool(node, "topics --create --topic t").require()
     for batch in BATCHES:
         tool(node, f"console-producer --topic t --compression-codec {codec} --command-property linger.ms=60000",
              input="\n".join(batch) + "\n").require()
-    damage_second_batch(node)
+    intact = second_batch(node)
 
     ways = ["--partition 0", "--group g"] + ["--command-property check.crcs=false"] * (codec != "none")
     for way in ways:

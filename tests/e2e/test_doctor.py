@@ -2,14 +2,13 @@
 import json
 import os
 import shlex
-import socket
 import subprocess
-import threading
 import time
 
 import pytest
 
 from cluster import CLUSTER, ROOKERY, Cluster
+from proxy import Proxy
 from waiting import TIMING, until
 
 ALL = "127.0.0.1:9092,127.0.0.2:9092,127.0.0.3:9092"
@@ -83,36 +82,6 @@ def c(start_cluster):
     return c
 
 
-class SlowProxy(threading.Thread):
-    """Forwards port 9095 to a broker, and holds back the first response of each connection."""
-
-    def __init__(self, host, seconds):
-        super().__init__(daemon=True)
-        self.host, self.seconds, self.listener = host, seconds, socket.create_server((host, 9095))
-        self.start()
-
-    @staticmethod
-    def copy(source, target, seconds):
-        try:
-            time.sleep(seconds)
-            while data := source.recv(65536):
-                target.sendall(data)
-            target.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass
-
-    def run(self):
-        while True:
-            client = self.listener.accept()[0]
-            try:
-                broker = socket.create_connection((self.host, 9092))
-            except OSError:
-                client.close()
-                continue
-            for args in (client, broker, 0), (broker, client, self.seconds):
-                threading.Thread(target=self.copy, args=args, daemon=True).start()
-
-
 def test_json_output(c, check):
     def parsed(*words):
         return json.loads(Run(*words, "--json").out)
@@ -132,12 +101,16 @@ def test_json_output(c, check):
 
 
 def test_slow_broker(c, check):
-    proxy = SlowProxy(c[3].addr, 0)
+    def respond(frame, number):
+        time.sleep(seconds if number == 0 else 0)
+        return frame
+    seconds = 0
+    Proxy((c[3].addr, 9095), (c[3].addr, 9092), respond)
     c[3].term()
     append(c[3], f"advertised.listeners=PLAINTEXT://{c[3].addr}:9095")
     c[3].start(120)
     healthy(check, "a broker behind a proxy is healthy", "-b", ALL, "--only", "brokers,quorum")
-    proxy.seconds = 4
+    seconds = 4
     got = Run(*doctor("-b", ALL, "--only", "brokers,quorum"))
     verify(check, "a broker that needs 4 s to respond is no finding", got.status == 0 and got.out == "", got)
 
