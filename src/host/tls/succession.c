@@ -66,6 +66,8 @@ has_flaw(const struct view *v, const struct host_secured *one, enum host_flaw fl
 		return !host_tls_is_unexpired(t, why);
 	case HOST_NOT_YET_VALID:
 		return !host_tls_has_begun(t, why);
+	case HOST_OUTDATED_CHAIN:
+		return !host_tls_has_current_chain(t, why);
 	case HOST_WRONG_USAGE:
 		return is_shown(v->conf, one) && !host_tls_fits_role(t, why);
 	case HOST_UNTRUSTED:

@@ -14,6 +14,7 @@
 enum host_flaw {
 	HOST_EXPIRED,
 	HOST_NOT_YET_VALID,
+	HOST_OUTDATED_CHAIN,
 	HOST_WRONG_USAGE,
 	HOST_UNTRUSTED,    /* between nodes only: the trust store does not accept the node's own certificate */
 	HOST_WRONG_NAME,

@@ -58,6 +58,7 @@ enum { HOST_TLS_CAUSE = 600 };
 bool host_tls_same_certificate(const struct host_tls *, const struct host_tls *);
 bool host_tls_has_begun(const struct host_tls *, char why[HOST_TLS_CAUSE]);
 bool host_tls_is_unexpired(const struct host_tls *, char why[HOST_TLS_CAUSE]);
+bool host_tls_has_current_chain(const struct host_tls *, char why[HOST_TLS_CAUSE]); /* the dates of its issuers */
 bool host_tls_fits_role(const struct host_tls *, char why[HOST_TLS_CAUSE]); /* as a client if it dials */
 /* Dates aside, the trust store of by accepts the certificate. by NULL: the system's authorities do. */
 bool host_tls_is_trusted(const struct host_tls *, const struct host_tls *by, char why[HOST_TLS_CAUSE]);

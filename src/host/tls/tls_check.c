@@ -11,9 +11,9 @@ own(const struct host_tls *t)
 }
 
 static bool
-fail(const struct host_tls *t, int error, char why[HOST_TLS_CAUSE])
+fail(const X509 *x, int error, char why[HOST_TLS_CAUSE])
 {
-	host_tls_explain(error, own(t), why);
+	host_tls_explain(error, x, why);
 	return false;
 }
 
@@ -23,18 +23,40 @@ host_tls_same_certificate(const struct host_tls *a, const struct host_tls *b)
 	return own(a) != NULL && own(b) != NULL && X509_cmp(own(a), own(b)) == 0;
 }
 
+static bool
+has_begun(const X509 *x, char why[HOST_TLS_CAUSE])
+{
+	return x == NULL || X509_cmp_current_time(X509_get0_notBefore(x)) < 0 || fail(x, X509_V_ERR_CERT_NOT_YET_VALID, why);
+}
+
+static bool
+is_unexpired(const X509 *x, char why[HOST_TLS_CAUSE])
+{
+	return x == NULL || X509_cmp_current_time(X509_get0_notAfter(x)) > 0 || fail(x, X509_V_ERR_CERT_HAS_EXPIRED, why);
+}
+
 bool
 host_tls_has_begun(const struct host_tls *t, char why[HOST_TLS_CAUSE])
 {
-	return own(t) == NULL || X509_cmp_current_time(X509_get0_notBefore(own(t))) < 0
-	    || fail(t, X509_V_ERR_CERT_NOT_YET_VALID, why);
+	return has_begun(own(t), why);
 }
 
 bool
 host_tls_is_unexpired(const struct host_tls *t, char why[HOST_TLS_CAUSE])
 {
-	return own(t) == NULL || X509_cmp_current_time(X509_get0_notAfter(own(t))) > 0
-	    || fail(t, X509_V_ERR_CERT_HAS_EXPIRED, why);
+	return is_unexpired(own(t), why);
+}
+
+bool
+host_tls_has_current_chain(const struct host_tls *t, char why[HOST_TLS_CAUSE])
+{
+	STACK_OF(X509) *chain = NULL;
+
+	(void)SSL_CTX_get0_chain_certs(t->ctx, &chain);
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		if (!has_begun(sk_X509_value(chain, i), why) || !is_unexpired(sk_X509_value(chain, i), why))
+			return false;
+	return true;
 }
 
 bool
@@ -77,7 +99,7 @@ host_tls_is_trusted(const struct host_tls *t, const struct host_tls *by, char wh
 	}
 	bool good = chains_to(t, by == NULL ? system : SSL_CTX_get_cert_store(by->ctx));
 	X509_STORE_free(system);
-	return good || fail(t, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, why);
+	return good || fail(own(t), X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, why);
 }
 
 bool

@@ -152,6 +152,11 @@ def test_bad_certificates(hosts, check):
         victim.install(file)
         check.says("so does a reload, and the doctor says why", doctor(), 1, "node 3: Listener", reason, "Do not restart")
         check.equal("all listeners keep the working one", victim.shows(), working)
+    shutil.copy(issue("middle.pem", subject="/CN=middle", ends="20220101000000Z"), "middle.key")
+    chained = write("chained.pem", read(issue("leaf.pem", ca="middle")), ssl.DER_cert_to_PEM_cert(der("middle.pem")))
+    check.says("a listener for clients refuses an expired intermediate certificate", admin(
+        "configs --alter --entity-type brokers --entity-name 3 --add-config "
+        f"listener.name.clients.ssl.keystore.location={os.path.abspath(chained)}"), 1, "CN=middle", "expired on 2022-01-01")
     victim.install(issue("good.pem"))
     check.equal("a good one replaces it", victim.shows(), {der("good.pem")})
     check("and the finding is gone", "previous key store" not in doctor().text)
