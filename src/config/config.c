@@ -513,7 +513,10 @@ conf_clone(const struct conf *c)
 		slot_copy(&d->slot[i], &c->slot[i]);
 		conf_refresh(d, i);
 	}
-	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next)
-		slot_copy(&conf_extra_get(d, rk_str_of(e->name), true)->slot, &e->slot);
+	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next) {
+		struct conf_extra *copy = conf_extra_get(d, rk_str_of(e->name), true);
+		slot_copy(&copy->slot, &e->slot);
+		memcpy(copy->unresolved, e->unresolved, sizeof e->unresolved);
+	}
 	return d;
 }

@@ -195,6 +195,7 @@ put(struct conf *c, enum conf_target target, struct rk_str name, struct rk_str v
 		if (e != NULL) {
 			conf_slot_set(layer(&e->slot, target), text);
 			conf_slot_set(&e->slot.found[target], found);
+			e->unresolved[target] = false;
 		}
 		return;
 	}
@@ -397,6 +398,8 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	}
 	if (!find(c, value, a, &found, why)) {
 		put(c, target, name, RK_STR_NULL, RK_STR_NULL);
+		if (r == NULL)
+			conf_extra_get(c, name, true)->unresolved[target] = true;
 		return RK_INVALID_CONFIG;
 	}
 	if (r != NULL && value.len >= 0 && !conf_value_parse(r, found.len >= 0 ? found : value, a, &v, why)) {

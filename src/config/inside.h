@@ -56,6 +56,7 @@ struct conf_extra {
 	char *name;
 	struct conf_slot slot;
 	uint32_t line;
+	bool unresolved[2]; /* by enum conf_target: the stored value is left out, because a placeholder has no value */
 };
 struct conf_extra *conf_extra_get(struct conf *, struct rk_str name, bool make);
 /* Where conf_listener_own has its value from; NULL: no such key was set. */

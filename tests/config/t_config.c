@@ -861,6 +861,47 @@ START_TEST(a_running_node_keeps_its_listeners)
 }
 END_TEST
 
+static struct conf *
+with_added_listener(void)
+{
+	struct conf *c = with("");
+
+	change(c, CONF_THIS_BROKER, "listener.security.protocol.map",
+	    "EXT:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT");
+	change(c, CONF_THIS_BROKER, "listeners", "EXT://h:5,PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2");
+	return c;
+}
+
+START_TEST(a_listener_that_returns_is_checked_again)
+{
+	struct conf *c = with_added_listener();
+	struct conf_listener_changes changes;
+
+	ck_assert_int_lt(conf_listener_changes(c, &arena, &changes).len, 0);
+	conf_listener_open(c, 2, &changes.added[0]);
+	conf_listener_close(c, 2);
+	change(c, CONF_THIS_BROKER, "listener.name.ext.principal.builder.class", "com.example.Builder");
+	why = rk_arena_str(&arena, conf_listener_changes(c, &arena, &changes));
+	ck_assert_ptr_nonnull(strstr(why.at, "com.example.Builder"));
+	ck_assert_uint_eq(changes.adds, 0);
+	conf_free(c);
+}
+END_TEST
+
+START_TEST(a_broker_keeps_its_protocol_for_the_controllers)
+{
+	struct conf *c = with("process.roles=broker;node.id=7;listeners=PLAINTEXT://127.0.0.1:1;"
+	    "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT");
+	static const char *const maps[] = { "PLAINTEXT:PLAINTEXT", "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+		"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXT:SSL" };
+	const struct conf_pair map = { rk_lit("listener.security.protocol.map"), rk_str_of(maps[_i]) };
+
+	ck_assert_int_eq(conf_dynamic_check(c, CONF_THIS_BROKER, &map, 1, &arena, &why), _i < 2 ? RK_INVALID_REQUEST : RK_OK);
+	ck_assert_msg(_i == 2 || strstr(why.at, "must keep CONTROLLER:PLAINTEXT") != NULL, "%s", why.at);
+	conf_free(c);
+}
+END_TEST
+
 START_TEST(null_values_are_refused_together)
 {
 	struct conf *c = with("");
@@ -977,6 +1018,8 @@ main(void)
 	tcase_add_test(c, a_secret_is_never_shown);
 	tcase_add_test(c, the_most_specific_layer_wins);
 	tcase_add_test(c, a_running_node_keeps_its_listeners);
+	tcase_add_test(c, a_listener_that_returns_is_checked_again);
+	tcase_add_loop_test(c, a_broker_keeps_its_protocol_for_the_controllers, 0, 3);
 	tcase_add_test(c, an_invalid_default_from_another_broker_blocks_no_other_change);
 	tcase_add_test(c, null_values_are_refused_together);
 	tcase_add_test(c, http_addresses_are_checked);

@@ -1,5 +1,6 @@
 /* t_guard.c - the classes of dynamic keys, providers and placeholders, and misnamed keys that ask for protection. */
 #include "src/config/guard.h"
+#include "src/config/network/listeners.h"
 #include "tests/claim.h"
 
 #define PROVIDER "org.apache.kafka.common.config.provider."
@@ -146,6 +147,20 @@ START_TEST(a_stored_placeholder_without_a_value_does_not_become_a_password)
 }
 END_TEST
 
+START_TEST(an_added_listener_waits_for_its_placeholders)
+{
+	static const char key[] = "listener.name.elsewhere.ssl.truststore.location";
+	struct conf_listener_changes changes;
+
+	ck_assert_int_eq(store("listeners", "IN://h:1,EXT://h:2,SASL_SSL://h:3,ELSEWHERE://h:4"), RK_OK);
+	ck_assert_int_eq(store(key, "${env:MISSING}"), RK_INVALID_CONFIG);
+	why = rk_arena_str(&arena, conf_listener_changes(conf, &arena, &changes));
+	ck_assert(changes.adds == 0 && strstr(why.at, key) != NULL);
+	ck_assert_int_eq(store(key, "${env:OPEN}"), RK_OK);
+	ck_assert(conf_listener_changes(conf, &arena, &changes).len < 0 && changes.adds == 1);
+}
+END_TEST
+
 static const char *
 concealed(const char *message)
 {
@@ -244,6 +259,7 @@ main(void)
 {
 	const TTest *const all[] = { every_dynamic_key_is_classified, security_keys_need_a_super_user_with_every_prefix,
 		stored_providers_and_super_users_are_ignored, a_stored_placeholder_without_a_value_does_not_become_a_password,
+		an_added_listener_waits_for_its_placeholders,
 		messages_show_the_placeholder, changing_one_key_does_not_reveal_the_value_of_another,
 		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not };
 
