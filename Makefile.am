@@ -2,7 +2,7 @@
 AUTOMAKE_OPTIONS = foreign subdir-objects
 AM_CPPFLAGS = -I$(srcdir) -I$(builddir) -include $(srcdir)/base/std.h -D_GNU_SOURCE
 AM_CFLAGS = $(DEP_CFLAGS) -std=gnu2x -Wall -Wextra -Wshadow -Wmissing-prototypes -Wstrict-prototypes $(WERROR_CFLAGS) $(SAN_CFLAGS)
-DEP_CFLAGS = $(EVENT_CFLAGS) $(CRYPTO_CFLAGS) $(GSSAPI_CFLAGS) $(PQ_CFLAGS) $(CHECK_CFLAGS)
+DEP_CFLAGS = $(EVENT_CFLAGS) $(CRYPTO_CFLAGS) $(GSSAPI_CFLAGS) $(PQ_CFLAGS) $(YAML_CFLAGS) $(CHECK_CFLAGS)
 AM_LDFLAGS = $(SAN_CFLAGS) -Wl,--wrap=_tcase_add_test
 PURE = -DRK_PURE
 

@@ -19,6 +19,7 @@ PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([PCRE2], [libpcre2-8])
 PKG_CHECK_MODULES([XXHASH], [libxxhash])
 PKG_CHECK_MODULES([EXPAT], [expat >= 2.4])
+PKG_CHECK_MODULES([YAML], [yaml-0.1 >= 0.2])
 PKG_CHECK_MODULES([RDKAFKA], [rdkafka])
 # Only the Connect worker links libpq, whose pipeline mode came with version 14.
 PKG_CHECK_MODULES([PQ], [libpq >= 14])

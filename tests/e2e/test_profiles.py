@@ -28,6 +28,7 @@ LINES = {
     "console-share-consumer --topic t --group q --max-messages 1": "hello",
     "get-offsets": "t:0:1",
     "acls --add --allow-principal User:bob --allow-host ::1 --operation Read --topic t": "User:bob",
+    "apply -f declared.yaml --timeout 2": "",
     "tenants --create --tenant shop --user carol --client-configs shop": "shop",
     "delete-records --offset-json-file cut.json": "low_watermark: 1",
     "log-dirs --describe": '"t-0"',
@@ -82,6 +83,7 @@ def expect(namespace, scratch, check):
     os.environ["HOME"] = scratch
     os.makedirs(".config/rookery")
     Path("cut.json").write_text('{"partitions": [{"topic": "t", "partition": 0, "offset": 1}]}')
+    Path("declared.yaml").write_text("{topics: [{name: t}], users: [{name: erin, password: {env: HOME}}]}")
 
     def expect(what, line, status, *texts, without=None, seconds=0, **variables):
         deadline = time.monotonic() + seconds

@@ -2,7 +2,6 @@
  *
  * A password never leaves this program: what goes to the broker is salted and hashed here (RFC
  * 5802's SaltedPassword). */
-#include <sys/random.h>
 #include "protocol/gen/alter_client_quotas.h"
 #include "protocol/gen/alter_user_scram_credentials.h"
 #include "protocol/gen/describe_client_quotas.h"
@@ -10,6 +9,7 @@
 #include "src/access/authn/sasl.h"
 #include "src/cmd/admin/config_keys.h"
 #include "src/cmd/admin/configs.h"
+#include "src/cmd/client/request/access.h"
 #include "src/cmd/json_out.h"
 
 static const char *const quota_keys[] = {
@@ -300,23 +300,6 @@ alter_quotas(struct cmd_configs *g)
 	return cmd_configs_done(g);
 }
 
-static int
-salted(struct cmd_configs *g, const char *password, int8_t mechanism,
-    struct kp_alter_user_scram_credentials_req_upsertions *u)
-{
-	enum rk_digest digest = mechanism == 1 ? RK_SHA256 : RK_SHA512;
-	int len = (int)rk_digest_len(digest);
-	unsigned char *salt = rk_arena_get(&g->c.arena, 1, 32),
-		      *out = rk_arena_get(&g->c.arena, 1, RK_DIGEST_MAX);
-
-	if (salt == NULL || out == NULL || getrandom(salt, 32, 0) != 32)
-		return cmd_fail(g->a, "the password could not be hashed");
-	rk_pbkdf2(digest, rk_str_of(password), (struct rk_str){(char *)salt, 32}, u->iterations, out);
-	u->salt = (struct rk_str){(char *)salt, 32};
-	u->salted_password = (struct rk_str){(char *)out, len};
-	return 0;
-}
-
 /* "iterations=8192,password=secret", the brackets gone already: what follows password= is the password,
  * commas and all. The text itself is never shown. */
 static int
@@ -348,10 +331,8 @@ one_scram(struct cmd_configs *g, const struct cmd_change *ch,
 	}
 	if (*p == 0)
 		return cmd_configs_wrong(g, RK_UNACCEPTABLE_CREDENTIAL, "Password must not be empty");
-	u->name = rk_str_of(g->who[0].name);
-	u->mechanism = mechanism_of(ch->key);
-	u->iterations = iterations == -1 ? ACCESS_ITERATIONS_MIN : (int32_t)iterations;
-	return salted(g, p, u->mechanism, u);
+	return cmd_scram_credential(&g->c, g->who[0].name, mechanism_of(ch->key),
+	    iterations == -1 ? ACCESS_ITERATIONS_MIN : (int32_t)iterations, p, u) ? 0 : cmd_fail(g->a, "%s", g->c.why);
 }
 
 static int

@@ -5,7 +5,7 @@
 #include "base/set.h"
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
-#include "protocol/gen/describe_acls.h"
+#include "src/cmd/client/request/access.h"
 
 #define RESOURCE                                                                                   \
 	"You must provide at least one resource: --topic <topic> or --cluster or --group <group> " \
@@ -164,31 +164,10 @@ wrong_answer(struct cmd_acls_job *j)
 struct access_acl *
 cmd_acls_find(struct cmd_acls_job *j, const struct cmd_thing *t, uint32_t *count)
 {
-	struct kp_describe_acls_req q = {
-	    t->kind, t->name, t->pattern, RK_STR_NULL, RK_STR_NULL, 1, 1, rk_lit("")};
-	struct kp_describe_acls_res r;
-	size_t n = 0;
+	struct access_acl *all;
 
-	*count = 0;
-	if (!cmd_client_call(&j->c, CMD_ANY, KP_DESCRIBE_ACLS, &q, &r)
-	    || !cmd_client_good(&j->c, r.error_code, r.error_message)) {
+	if (!cmd_describe_acls(&j->c, t->kind, t->name, t->pattern, &all, count))
 		wrong_answer(j);
-		return NULL;
-	}
-	for (int32_t i = 0; i < r.resources.len; i++)
-		n += (size_t)r.resources.at[i].acls.len;
-	struct access_acl *all = rk_arena_get(&j->c.arena, n, sizeof *all);
-	for (int32_t i = 0; all != NULL && i < r.resources.len; i++)
-		for (int32_t k = 0; k < r.resources.at[i].acls.len; k++) {
-			const struct kp_describe_acls_res_resources *on = &r.resources.at[i];
-			all[(*count)++] = (struct access_acl){.kind = (uint8_t)on->resource_type,
-			    .pattern = (uint8_t)on->pattern_type,
-			    .name = on->resource_name,
-			    .op = (uint8_t)on->acls.at[k].operation,
-			    .permission = (uint8_t)on->acls.at[k].permission_type,
-			    .principal = on->acls.at[k].principal,
-			    .host = on->acls.at[k].host};
-		}
 	return all;
 }
 

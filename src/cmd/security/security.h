@@ -62,6 +62,9 @@ enum cmd_written cmd_security_settings(const char *folder, const struct cmd_sett
 struct cmd_client;
 void cmd_security_warn_of_principal(struct cmd_client *, struct rk_str principal);
 
+/* --- security_user.c: expires the delegation tokens of a deleted user. Returns 0, or 1 after reporting a failure. */
+int cmd_security_revoke_tokens(const struct cmd_args *, struct cmd_client *, const char *user);
+
 /* --- the actions; the exit status */
 int cmd_security_init(const struct cmd_args *, const char *folder);
 int cmd_security_renew(const struct cmd_args *, const char *folder);

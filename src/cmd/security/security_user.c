@@ -1,7 +1,6 @@
 /* security_user.c - rookery security add-user: a password, ACLs and client settings in one go.
  *
  * Again with the same name it adds what is new: the password stays unless another is given. */
-#include <sys/random.h>
 #include <termios.h>
 #include "protocol/gen/alter_user_scram_credentials.h"
 #include "protocol/gen/create_acls.h"
@@ -11,8 +10,8 @@
 #include "protocol/gen/describe_user_scram_credentials.h"
 #include "protocol/gen/expire_delegation_token.h"
 #include "src/access/acl.h"
-#include "src/access/authn/jaas.h"
 #include "src/access/authn/sasl.h"
+#include "src/cmd/client/request/access.h"
 #include "src/cmd/security/security.h"
 #include "src/host/host.h"
 #include "src/host/tls/keystore.h"
@@ -274,16 +273,11 @@ change_password(struct job *j, const struct kp_alter_user_scram_credentials_req 
 static int
 set_password(struct job *j, int8_t mechanism)
 {
-	enum rk_digest digest = mechanism == 1 ? RK_SHA256 : RK_SHA512;
-	uint8_t salt[32], salted[RK_DIGEST_MAX];
-	struct kp_alter_user_scram_credentials_req_upsertions u = {.name = rk_str_of(j->name), .mechanism = mechanism,
-	    .iterations = ACCESS_ITERATIONS_MIN, .salt = {(char *)salt, sizeof salt},
-	    .salted_password = {(char *)salted, (int32_t)rk_digest_len(digest)}};
+	struct kp_alter_user_scram_credentials_req_upsertions u;
 	struct kp_alter_user_scram_credentials_req q = {.upsertions = {&u, 1}};
 
-	if (getrandom(salt, sizeof salt, 0) != sizeof salt)
-		return cmd_fail(j->a, "cannot get random bytes from the kernel: %s", strerror(errno));
-	rk_pbkdf2(digest, rk_str_of(j->password), u.salt, u.iterations, salted);
+	if (!cmd_scram_credential(&j->c, j->name, mechanism, ACCESS_ITERATIONS_MIN, j->password, &u))
+		return wrong(j);
 	return change_password(j, &q);
 }
 
@@ -334,8 +328,8 @@ expire_each(const struct cmd_args *a, struct cmd_client *c, const char *name, in
 	return rc;
 }
 
-static int
-revoke_tokens(const struct cmd_args *a, struct cmd_client *c, const char *name)
+int
+cmd_security_revoke_tokens(const struct cmd_args *a, struct cmd_client *c, const char *name)
 {
 	struct rk_str request = rk_arena_print(&c->arena, META_REVOKE_PREFIX "User:%s", name);
 	int64_t count = 0, removed;
@@ -485,11 +479,9 @@ add(struct job *j)
 static bool
 is_self(struct job *j)
 {
-	const char *by = cmd_props_get(&j->props, "sasl.mechanism"), *line = cmd_props_get(&j->props, "sasl.jaas.config");
-	struct rk_str user;
+	bool scram;
 
-	return j->c.logs_in && by != NULL && strncmp(by, "SCRAM-", 6) == 0 && line != NULL
-	    && access_jaas_get(rk_str_of(line), "", rk_lit("username"), &j->c.arena, &user) && rk_str_is(user, j->name);
+	return rk_str_is(cmd_client_user(&j->c, &scram), j->name) && scram;
 }
 
 /* With patterns only those rights go; without, the user does. Tokens go last, when the user can create no more. */
@@ -516,7 +508,7 @@ delete(struct job *j)
 	}
 	printf("%s %s\n", j->name, has > 0 ? "can no longer authenticate" : "had no password");
 	int rc = take_rights(j);
-	return revoke_tokens(j->a, &j->c, j->name) != 0 ? 1 : rc;
+	return cmd_security_revoke_tokens(j->a, &j->c, j->name) != 0 ? 1 : rc;
 }
 
 int

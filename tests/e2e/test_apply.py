@@ -1,0 +1,270 @@
+"""rookery apply: its files, plans, passwords, pruning and refusals."""
+import base64
+import json
+import os
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from cluster import ROOKERY
+from command import background, rookery, tool
+from examples import sections
+from node import Node
+from waiting import until
+
+NOTHING = "Nothing to change.\n"
+
+
+def write(name, text):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_text(textwrap.dedent(text).lstrip("\n"))
+    return name
+
+
+def manifest(kind, name, spec, metadata=""):
+    return f"---\napiVersion: kafka.strimzi.io/v1beta2\nkind: {kind}\nmetadata: {{name: {name}, {metadata}}}\nspec: {spec}\n"
+
+
+class Site:
+    """A node with an authorizer. Its plain listener is a super user's, and admin authenticates on the other one."""
+
+    def __init__(self, start_node, port):
+        self.sasl = f"127.0.0.1:{port + 2}"
+        self.node = start_node(
+            f"listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1},SASL_PLAINTEXT://{self.sasl}",
+            f"advertised.listeners=PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://{self.sasl}",
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+            "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "super.users=User:ANONYMOUS;User:admin;User:root",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        self.add_password("admin", "admin-secret")
+        self.admin = self.profile("admin", "admin-secret")
+
+    def add_password(self, user, password, mechanism="SCRAM-SHA-512"):
+        tool(self.node, f"configs --alter --user {user} --add-config {mechanism}=[password={password}]").require()
+        assert until(lambda: self.logs_in(user, password, mechanism), 60)
+
+    def profile(self, user, password, mechanism="SCRAM-SHA-512"):
+        return write(f"{user}.properties", f"bootstrap.servers={self.sasl}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
+                     f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="{user}" password="{password}";\n')
+
+    def logs_in(self, *login):
+        return rookery("topics --list --command-config", self.profile(*login)).status == 0
+
+    def apply(self, line, profile=None, **variables):
+        return rookery(f"apply -f {line} --command-config", profile or self.admin, env={**os.environ, **variables})
+
+    def acls(self):
+        found = json.loads(tool(self.node, "acls --list --json").require().out)["acls"]
+        return sorted(" ".join(a[key] for key in ("principal", "permission_type", "operation", "resource_name")) for a in found)
+
+
+@pytest.fixture
+def site(start_node, port):
+    return Site(start_node, port)
+
+
+def topics(node):
+    return tool(node, "topics --list").require().out.split()
+
+
+def test_manual_and_passwords(site, check):
+    file, commands = sections("apply")["Apply a file"]
+    write("kafka.yaml", file.text)
+    dry, real = (line.partition("#")[0].removeprefix("rookery apply -f") for line in commands.text.splitlines())
+    check.says("a missing variable", site.apply(real), 1, "kafka.yaml, line 8: the variable BILLING_PASSWORD", "nothing was changed")
+    runs = [site.apply(dry, BILLING_PASSWORD="first-secret")]
+    check.says("the dry run", runs[0], 0, "create topic orders", "5 changes were not applied")
+    check.equal("changes nothing", (topics(site.node), site.acls()), ([], []))
+    runs += [site.apply(real, BILLING_PASSWORD=password) for password in ("first-secret", "first-secret")]
+    check.equal("the manual's output, and a second run", [r.out for r in runs[1:]], [commands.output, NOTHING])
+    check.equal("the user sees its topic", rookery("topics --list --command-config", site.profile("billing", "first-secret")).out, "orders\n")
+
+    site.add_password("billing", "first-secret", "SCRAM-SHA-256")
+    runs.append(site.apply(real, BILLING_PASSWORD="second-secret"))
+    check.says("a changed password", runs[-1], 0, "SCRAM-SHA-256, changed", "SCRAM-SHA-512, changed")
+    check.equal("replaces the old one in both mechanisms", [site.logs_in("billing", password, f"SCRAM-SHA-{bits}")
+                for password in ("first-secret", "second-secret") for bits in (256, 512)], [False, False, True, True])
+    plain = {"env": {**os.environ, "BILLING_PASSWORD": "second-secret"}}
+    runs.append(tool(site.node, "apply -f kafka.yaml", **plain))
+    check.says("without SCRAM on the listener, it is set again", runs[-1], 0, "in case it has changed")
+    check.equal("unless --login-config names one", tool(site.node, "apply -f kafka.yaml --login-config", site.admin, **plain).out, NOTHING)
+
+    write("dir/users.yaml", "users: [{name: carol, password: {file: .carol}}]")
+    Path("dir/.carol").write_bytes(b"\xef\xbb\xbfthird-secret\r\n")
+    runs.append(site.apply("dir").require())
+    check("a password file beside the YAML file", site.logs_in("carol", "third-secret"))
+    runs.append(site.apply(write("self.yaml", "users: [{name: admin, password: {env: P}}]"), P="other-secret"))
+    check.says("the caller's own password stays", runs[-1], 1, "self.yaml, line 1", "lock out")
+    runs.append(site.apply(write("inline.yaml", "users: [{name: dave, password: inline-secret}]")))
+    check.says("an inline password", runs[-1], 1, "{env: VARIABLE}")
+    check.equal("no password is printed", [r.text for r in runs if "-secret" in r.text], [])
+
+
+def test_topics(start_node, check):
+    def apply(text, options=""):
+        return tool(node, f"apply {options} -f", write("t.yaml", text))
+
+    node = start_node()
+    first = """
+        x-usual: &usual {partitions: 2, replicas: 1}
+        topics:
+          - <<: *usual
+            name: a
+            config: {retention.ms: 6.048e+08, cleanup.policy: [delete, compact], min.cleanable.dirty.ratio: .50, preallocate: False}
+          - {<<: *usual, name: b, partitions: 3}
+        """
+    check.says("two topics", apply(first), 0, "create topic a: 2 partitions, 1 replica, retention.ms=604800000", "topic b: 3 partitions")
+    check.equal("values in another spelling are no change", apply(first).out, NOTHING)
+    check.says("every refusal has its line", apply("""
+        topics:
+          - name: new
+          - name: a
+            partitions: 1
+            replicas: 2
+          - name: b
+            config:
+              segment.ms: 1000
+              retention.ms: soon
+          - name: c
+            config:
+              retension.ms: 1
+        """), 1, "line 4: topic a has 2 partitions", "line 5: topic a has a replication factor of 1", "line 9: b: Invalid value soon",
+        "line 12: c: Unknown topic config name: retension.ms; did you mean retention.ms?", "nothing was changed")
+    check.says("too few brokers", apply("topics:\n- name: new\n- name: wide\n  replicas: 3", "--timeout 1"), 1, "t.yaml, line 4: wide:", "--timeout")
+    check.says("no authorizer", apply("topics: [{name: new}]\nacls: [{principal: 'User:a', resource: {type: cluster}, operation: All}]"),
+               1, "line 2: ACLs need an authorizer")
+    for config in "retention.ms: 1000", "retention.bytes: 1G", "cleanup.policy: compact":
+        check.says(f"{config} needs consent", apply(f"topics: [{{name: new}}, {{name: b, config: {{{config}}}}}]"),
+                   1, "DELETES RECORDS", "--accept-loss", "nothing was changed")
+    check.equal("none of these has created a topic", topics(node), ["a", "b"])
+    shorter = "topics: [{name: b, partitions: 4, config: {retention.ms: 1000}}]"
+    got = json.loads(apply(shorter, "--accept-loss --json").require().out)
+    check.equal("--json", (got["applied"], [(c["type"], c["name"], c["deletes_records"], c["line"]) for c in got["changes"]]),
+                (True, [("partitions", "b", False, 1), ("configs", "b", True, 1)]))
+    check.says("the topic has changed", tool(node, "topics --describe --topic b"), 0, "PartitionCount: 4", "retention.ms=1000")
+    check.says("a longer retention needs no consent", apply(shorter.replace("1000", "-1")), 0, "retention.ms=-1 (was 1000)")
+
+    fewer = "topics: [{name: a, config: {retention.ms: 604800000, cleanup.policy: 'compact, delete'}}]"
+    check.says("overrides stay", apply(fewer), 0, "Nothing to change", "stay in effect: 2")
+    check.says("until they are pruned", apply(fewer, "--prune configs"), 0, "remove min.cleanable.dirty.ratio=0.5, remove preallocate=false")
+    check.says("pruning a retention needs consent", apply("topics: [{name: b}]", "--prune configs"), 1, "DELETES RECORDS")
+
+    others = ["_schemas", "app-store-changelog", "connect-offsets", "legacy.1"]
+    apply(json.dumps({"topics": [{"name": name} for name in others]})).require()
+    check.says("a misspelled name", apply("topics: [{name: a}, {name: bb}]", "--prune topics"), 1, "creates bb and deletes")
+    for text in "", "topics: []", "topic: [{name: a}]", "users: [{name: u}]", manifest("KafkaTopic", "a", "{}") + manifest("KafkaTopics", "b", "{}"):
+        check.says(f"no pruning with {text!r}", apply(text, "--prune topics"), 1, "nothing was changed")
+    check.says("or with an empty file", apply("topics: [{name: a}]", f"--prune topics -f {write('empty.yaml', '# later')}"), 1, "empty.yaml: --prune is refused")
+    check.equal("all topics remain", topics(node), sorted(["a", "b", *others]))
+    check.equal("--prune topics", apply("topics: [{name: a}]", "--prune topics --keep 'legacy.*'").out,
+                "delete topic b: 4 partitions; DELETES RECORDS: all\nApplied 1 change.\n")
+    check.equal("leaves the internal and the kept ones", topics(node), sorted(["a", *others]))
+
+
+def test_pruning_access(site, check):
+    def acl(user, operation, resource="{type: topic, name: t}", kind="allow"):
+        return f"- {{principal: 'User:{user}', operation: {operation}, resource: {resource}, type: {kind}}}\n"
+
+    cluster = "{type: cluster}"
+    site.add_password("root", "p")
+    everything = "users:\n" + "".join(f"- {{name: {name}, password: {{env: P}}, quotas: {{request_percentage: 500}}}}\n" for name in ("app", "old", "ops", "broker"))
+    everything += "acls:\n" + "".join([acl("app", "Read"), acl("app", "Write"), acl("old", "Read"), acl("old", "Write", kind="deny"), acl("admin", "Read"),
+                                       acl("*", "Describe"), acl("nodes", "Read"), acl("ops", "All", cluster), acl("ops", "Read"), acl("broker", "ClusterAction", cluster)])
+    site.apply(write("all.yaml", everything), P="p").require()
+    before = site.acls()
+    write("less.yaml", "users: [{name: app}, {name: ops}, {name: admin}]\nacls:\n" + acl("app", "Read"))
+    check.equal("nothing is deleted by default", (site.apply("less.yaml").out, site.acls()), (NOTHING, before))
+    check.says("an application may not manage users", site.apply("less.yaml", site.profile("app", "p")), 1, "Describe and DescribeConfigs on the cluster")
+    check.says("--prune", site.apply("less.yaml --prune users,acls,configs"), 0, "delete password of old", "quotas of app: remove request_percentage=500",
+               "quotas of old: remove", "User:root is not pruned", "User:broker is not pruned")
+    check.equal("only the ALLOW ACLs of applications are gone", sorted(set(before) - set(site.acls())), ["User:app ALLOW WRITE t", "User:old ALLOW READ t"])
+    check.equal("and one password", [name for name in ("app", "old", "ops", "broker", "root") if not site.logs_in(name, "p")], ["old"])
+    check.equal("a second run", site.apply("less.yaml --prune users,acls,configs").out, NOTHING)
+
+
+def test_strimzi(site, check):
+    def scram(secret):
+        return f"{{authentication: {{type: scram-sha-512, password: {{valueFrom: {{secretKeyRef: {{name: {secret}, key: pw}}}}}}}}}}"
+
+    rights = "authorization: {type: simple, acls: [{resource: {type: topic, name: Orders}, operations: [Read, Write]}, {resource: {type: cluster}, operation: Describe}]}"
+    write("k8s/..data/a.yaml", "hidden: true")
+    write("k8s/a.yaml", manifest("Kafka", "c", "{}") + manifest("KafkaTopic", "orders", "{topicName: Orders, partitions: 2, replicas: 1}", "labels: {strimzi.io/cluster: c}")
+          + manifest("KafkaTopic", "paused", "{}", "annotations: {strimzi.io/managed: 'false'}")
+          + manifest("KafkaUser", "cert", f"{{authentication: {{type: tls}}, quotas: {{producerByteRate: 1024}}, {rights}}}")
+          + manifest("KafkaUser", "inline", scram("s1")) + manifest("KafkaUser", "mounted", scram("s2"))
+          + manifest("KafkaUser", "generated", "{authentication: {type: scram-sha-512}}"))
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s1"}, "data": {"pw": base64.b64encode(b"one").decode()}}
+    write("k8s/sub/list.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": [secret]}, indent="\t"))
+    check.says("a missing Secret", site.apply("k8s"), 1, "k8s/a.yaml, line 30: the password of mounted is in the Secret s2")
+    write("secrets/s2/pw", "two")
+    check.says("a user without a password", site.apply("k8s --secrets secrets"), 1, "line 34: the user generated has no password", "--generate-passwords")
+    options = "k8s --secrets secrets --generate-passwords"
+    site.apply(f"{options} --dry-run").require()
+    check("a dry run generates none", not Path("secrets/generated").exists())
+    check.says("the manifests", site.apply(options), 0, "skipping the Kafka c", "no certificate is issued", "quotas of CN=cert: producer_byte_rate=1024")
+    check.equal("the topic and the ACLs", (topics(site.node), site.acls()),
+                (["Orders"], [f"User:CN=cert ALLOW {what}" for what in ("DESCRIBE kafka-cluster", "READ Orders", "WRITE Orders")]))
+    generated = Path("secrets/generated/password")
+    check("the passwords", all(site.logs_in(*login) for login in (("inline", "one"), ("mounted", "two"), ("generated", generated.read_text()))))
+    check.equal("only the owner can read the generated one", generated.stat().st_mode & 0o777, 0o600)
+    check.equal("a second run", site.apply(options).out, NOTHING)
+    generated.unlink()
+    check.equal("a user keeps its password without the Secret", site.apply(options).out, NOTHING)
+    write("k8s/b.yaml", manifest("KafkaTopic", "other", "{}", "labels: {strimzi.io/cluster: d}"))
+    check.says("two clusters", site.apply(options), 1, "b.yaml, line 4", "--strimzi-cluster")
+    check.equal("one of them", site.apply(f"{options} --strimzi-cluster c").out, NOTHING)
+
+
+def test_bad_files(port, check):
+    """These are refused before the command connects."""
+    bomb = "x-0: &a0 [x, x]\n" + "".join(f"x-{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(40))
+    rule = "acls:\n- principal: User:a\n  resource: {type: topic, name: t}\n"
+    for text, message in [
+            ("topics:\n- name: a\n  partitons: 1", 'line 3: unknown field "partitons" in a topic; did you mean partitions?'),
+            ("topics:\n- name: a\n- name: a", "line 3: topic a is already declared in standard input, line 2"),
+            ("topics:\n- name: a.b\n- name: a_b", "line 3: topic a_b collides with a.b"),
+            ("topics:\n- name: a\ntopics:\n- name: b", "line 3: topics appears twice"),
+            ("users:\n- name: a\n- name: a", "line 3: user a is already declared"),
+            ("topics:\n- name: a b", "line 2: Topic name is invalid"),
+            ("topics:\n- partitions: 1", "line 2: the field name is missing"),
+            ("topics:\n- name: a\n  partitions: 1.000", "line 3: partitions must be a whole number"),
+            ("topics:\n- name: a\n  config:\n    retention.ms:", "line 4: retention.ms must be one line of text"),
+            ("topics:\n- name: ${TOPIC}", "line 2: the topic's name contains a placeholder"),
+            ("topics:\n- name: {{ .Values.name }}", "line 2: a key must be text; if this is a template"),
+            ("topics:\n\t- name: a", "indent with spaces"),
+            ("topics: {name: a}", "line 1: topics must be a list"),
+            ("users:\n- name: \u201ca\u201d", "line 2: the user's name contains a typographic quote"),
+            ("users:\n- name: a\n  quotas: {request_percentage: 0}", "line 3: request_percentage must be a number above 0"),
+            (rule + "  operations: [Raed]", 'line 4: unknown operation "Raed"'),
+            (rule + "  operation: Read\n  host: example.org", "line 5: host must be"),
+            (rule, "line 2: an ACL needs"),
+            (manifest("KafkaTopic", "a", "{replicationFactor: 3}"), 'line 5: unknown field "replicationFactor"'),
+            (manifest("KafkaTopic", "a", "{}").replace("kafka.strimzi.io", "platform.confluent.io"), "line 2: unknown apiVersion"),
+            ("kind: Service\n" + manifest("KafkaTopic", "a", "{}")[4:], "line 3: kind appears twice"),
+            ("kind: Service", "declares no topic, user or ACL"),
+            ("[" * 100, "nested more than 64 deep"), (bomb, "larger than 64 MiB"), ("x-a: &a [*a]", "no anchor before it"),
+            ("#" * (33 << 20), "larger than 32 MiB")]:
+        check.says(message, rookery(f"apply -f - --timeout 1 -b 127.0.0.1:{port}", input=text), 1, message, "nothing was changed")
+    check.says("a stray argument", rookery("apply -f a.yaml b.yaml"), 1, "put --file before each")
+    check.says("client configs without an address", rookery("apply -f a.yaml --command-config", write("empty", ""), env={}), 1, "bootstrap-server")
+
+
+def test_files_as_people_save_them(start_node, check):
+    node = start_node()
+    for encoding in "utf-8-sig", "utf-16":
+        Path("t.yaml").write_bytes(f"topics:\r\n  - name: {encoding}\r\n".encode(encoding))
+        tool(node, "apply -f t.yaml").require()
+    check.equal("a byte-order mark and CR LF", topics(node), ["utf-16", "utf-8-sig"])
+
+
+def test_several_runs_wait_for_the_cluster(scratch, port, check):
+    node = Node(ROOKERY, scratch, port)
+    assert node.format()[0] == 0
+    names = [f"t{i:03}" for i in range(100)]
+    write("t.json", json.dumps({"topics": [{"name": name, "partitions": 1, "config": {"segment.ms": 60000}} for name in names]}))
+    runs = [background(f"run{i}", f"apply -f t.json --timeout 300 -b {node.bootstrap()}") for i in range(3)]
+    check("they say that they wait", until(lambda: all("Waiting for the cluster" in Path(f"run{i}").read_text() for i in range(3)), 120))
+    assert node.start()
+    check.equal("all succeed", [run.wait(300) for run in runs], [0, 0, 0])
+    check.equal("the topics exist", topics(node), names)
