@@ -31,7 +31,7 @@ SUITES = [
     ("troubleshooting", "Clients pause when a broker hangs", "interop/faults/test_failover.py"),
     ("applications", "Use rookery in tests and CI", "interop/dist/test_wheel.py"),
     ("install", "Archive", "interop/dist/test_archive.py"),
-    ("kubernetes", "Values|External access", "interop/containers/chart_values.py"),
+    ("kubernetes", "Values|Network policy|External access", "interop/containers/chart_values.py"),
     ("migration", "Replace a node|Return to Kafka", "compat/test_moving.py"),
     ("migration", r"\d\. .*", "interop/mirror/test_migration.py"),
     ("mirroring", ".*", "interop/mirror/test_mirror_failover.py"),
@@ -48,6 +48,8 @@ STAND_INS = [
     ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/dist/test_debian.py"),
     ("install", "Testcontainers", "interop/containers/test_testcontainers.py"),
     ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/test_kubernetes.py"),
+    ("kubernetes", "Connect a client|Secure an open cluster", "interop/containers/test_chart_security.py"),
+    ("kubernetes", "Scaling", "interop/containers/test_chart_scaling.py"),
     ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),
     ("security", "Manage nodes and certificates", "interop/security/test_renewal.py"),
 ]

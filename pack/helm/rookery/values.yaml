@@ -33,6 +33,8 @@ clusterDomain: cluster.local
 config: {}
 
 brokers:
+  # New brokers get their share of the replicas, and departing ones are drained first.
+  # Fewer than three need default.replication.factor and min.insync.replicas in `config`.
   replicas: 3
   # Keys of server.properties for these pods. They override `config`.
   config: {}
@@ -52,7 +54,7 @@ brokers:
   podAnnotations: {}
 
 controllers:
-  # The number of voters: 1, 3, 5 or 7. It can grow, but not shrink.
+  # The number of voters: 1, 3, 5 or 7.
   replicas: 3
   # The other keys apply only with `mode: separate`.
   config: {}
@@ -70,19 +72,39 @@ controllers:
   podAnnotations: {}
 
 tls:
-  # TLS on all Kafka listeners. Nodes authenticate each other with their certificate.
-  enabled: false
+  # TLS on all Kafka listeners. Nodes authenticate each other with their certificate. Default: true.
+  # false makes an open cluster: no TLS, no authentication and no NetworkPolicy.
+  # enabled: false
+
+  # By default, the pods generate a certificate authority in the Secret NAME-ca, and renew their own certificates.
+  # Choose one of the two other sources before the installation.
+  # An issuer of cert-manager that provides ca.crt, such as {name: internal-ca, kind: ClusterIssuer}.
+  issuer: {}
   # A Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for servers and clients, and for the names
   # NAME.NAMESPACE.svc.cluster.local and *.NAME-nodes.NAMESPACE.svc.cluster.local.
   secretName: ""
 
 auth:
-  # Clients authenticate with SCRAM-SHA-512, and ACLs are enforced. This needs tls.enabled.
-  enabled: false
-  # A Secret in which each key is a user name and each value is that user's password.
+  # Clients authenticate with SCRAM-SHA-512, and ACLs are enforced. The Secret NAME-admin gets a generated
+  # administrator. Default: true with TLS.
+  # enabled: false
+
+  # A Secret with more users. Each key is a user name, and each value is that user's password.
   secretName: ""
-  # Names of the users that need no ACLs.
+  # Names of more users that need no ACLs.
   superUsers: []
+
+networkPolicy:
+  # Only this release's pods can reach the ports of the nodes. Default: true with TLS.
+  # enabled: false
+
+  # The peers that can reach the client port, in the syntax of a NetworkPolicy's `from`. Default: all.
+  clientsFrom: []
+  # The peers that can reach /metrics, which has no authentication. Default: none.
+  metricsFrom: []
+
+# Secures a cluster that was installed with tls.enabled=false, in three upgrades. See the manual.
+securingStep: 0
 
 rack:
   # Sets broker.rack to a label of the pod's Kubernetes node, and spreads the pods evenly over that label's values.
@@ -102,11 +124,13 @@ external:
   port: 9095
   # With NodePort: broker N gets the port firstNodePort + N.
   firstNodePort: 30920
+  # With securingStep: the second port of each load balancer, or the first of a second range of node ports.
+  securedPort: 0
   # Annotations of each Service. {id} works in their values too.
   annotations: {}
   # With LoadBalancer: the address ranges that may connect. Default: all.
   sourceRanges: []
-  # Allows external access without auth.enabled.
+  # Allows external access without authentication.
   allowUnauthenticated: false
 
 metrics:
@@ -119,7 +143,7 @@ metrics:
     labels: {}
 
 restart:
-  # How long a terminating pod waits until stopping it is safe. After that it stops anyway.
+  # How long a restarting pod waits until stopping it is safe. After that it stops anyway. A drain has no limit.
   waitSeconds: 600
   # The time for the shutdown itself.
   shutdownSeconds: 60

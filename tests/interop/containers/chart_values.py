@@ -6,15 +6,23 @@ from pathlib import Path
 from control_plane import helm, poll, run
 from examples import sections
 
-TLS = {"tls": {"enabled": True, "secretName": "tls"}}
-SECURE = {**TLS, "auth": {"enabled": True, "secretName": "users", "superUsers": ["admin"]}}
+OPEN = {"tls": {"enabled": False}}
+SMALL = {"config": {"default.replication.factor": 1, "min.insync.replicas": 1}}
+TLS = {"tls": {"secretName": "tls"}, "auth": {"enabled": False}}
+SECURE = {**TLS, "auth": {"secretName": "users", "superUsers": ["admin"]}}
+ISSUER = {"tls": {"issuer": {"name": "internal-ca", "kind": "ClusterIssuer"}}}
+PEERS = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}}}]
+NODE_PORTS = {"enabled": True, "type": "NodePort", "allowUnauthenticated": True}
 PLACEMENT = {"antiAffinity": "required", "nodeSelector": {"disk": "ssd"}, "priorityClassName": "system-node-critical",
              "tolerations": [{"key": "kafka", "operator": "Exists"}], "podLabels": {"team": "data"},
              "podAnnotations": {"note": "a: b"}, "storage": {"size": "1Ti", "className": "fast"}}
 ROLE = {"eks.amazonaws.com/role-arn": "arn:aws:iam::123456789012:role/rookery"}
 GOOD = {
     "the defaults": {},
-    "one node": {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}, "disruptionBudget": {"enabled": False}},
+    "an open cluster": OPEN,
+    "one node": {**SMALL, "brokers": {"replicas": 1}, "controllers": {"replicas": 1}, "disruptionBudget": {"enabled": False}},
+    "an issuer": {**ISSUER, "external": {"enabled": True, "host": "kafka-{id}.example.com"}},
+    **{f"securingStep {step}": {"securingStep": step, "external": {**NODE_PORTS, "securedPort": 31000}} for step in (1, 2, 3)},
     "seven brokers with TLS and load balancers": {
         **TLS, "brokers": {"replicas": 7}, "controllers": {"replicas": 5}, "clusterId": "ErhDYXx2S8Kp2mw34_I_rA",
         "external": {"enabled": True, "host": "kafka-{id}.example.com", "allowUnauthenticated": True,
@@ -23,6 +31,7 @@ GOOD = {
     "separate roles with every option": {
         **SECURE, "mode": "separate", "brokers": PLACEMENT,
         "nameOverride": "events", "serviceAccount": {"annotations": ROLE},
+        "networkPolicy": {"clientsFrom": [{"podSelector": {}}], "metricsFrom": PEERS},
         "controllers": {**PLACEMENT, "config": {"rookery.audit": True}},
         "image": {"repository": "registry.invalid/r", "tag": "1", "pullSecrets": ["registry"]},
         "rack": {"enabled": True}, "external": {"enabled": True, "type": "NodePort"},
@@ -46,13 +55,26 @@ BAD = [  # values, and a part of the message
     ({"brokers": {"storage": {"size": "20GB"}}}, "size"),
     ({"brokers": {"replicas": 1}}, "For a single node, set both to 1"),
     ({"controllers": {"config": {"rookery.audit": True}}}, "no effect with mode=combined"),
-    ({"tls": {"enabled": True}}, "needs tls.secretName"),
-    ({"tls": {"secretName": "tls"}}, "would be unencrypted"),
-    ({"auth": SECURE["auth"]}, "needs tls.enabled"),
-    ({**TLS, "auth": {"enabled": True}}, "needs auth.secretName"),
-    ({**TLS, "auth": {"secretName": "users"}}, "would not be authenticated"),
+    ({"tls": {"enabled": False, "secretName": "tls"}}, "would be unencrypted"),
+    ({"tls": {**ISSUER["tls"], "secretName": "tls"}}, "two sources"),
+    ({"tls": {"issuer": {"kind": "Issuer"}}}, "name"),
+    ({"tls": {"enabled": True, "secretName": "tls"}}, "set the missing ones to false"),
+    ({"tls": {"enabled": True, "secretName": "tls"}, "auth": {"enabled": True}}, "set the missing ones to false"),
+    ({**OPEN, "auth": {"enabled": True}}, "needs tls.enabled"),
+    ({**OPEN, "auth": {"secretName": "users"}}, "would not be authenticated"),
+    ({**OPEN, "securingStep": 1}, "Remove tls.enabled=false"),
+    ({"securingStep": 4}, "securingStep"),
+    ({"securingStep": 1, "external": NODE_PORTS}, "Set external.securedPort"),
+    ({"securingStep": 2, "external": {"enabled": True, "type": "NodePort"}}, "gives full access"),
+    ({"securingStep": 1, "external": {**NODE_PORTS, "securedPort": 30922}}, "in use for plaintext clients"),
+    ({**ISSUER, "external": NODE_PORTS}, "Set external.host"),
+    ({**OPEN, "networkPolicy": {"metricsFrom": PEERS}}, "there would be no NetworkPolicy"),
+    ({"networkPolicy": {"clientsFrom": [{"podselector": {}}]}}, "podselector"),
+    ({"metrics": {"podMonitor": {"enabled": True}}}, "networkPolicy.metricsFrom"),
+    ({"brokers": {"replicas": 2}, "controllers": {"replicas": 1}}, "could lose acknowledged records"),
+    ({"config": {"min.insync.replicas": 4}}, "min.insync.replicas is 4"),
     ({**TLS, "auth": {**SECURE["auth"], "superUsers": ["User:admin"]}}, "Write admin instead"),
-    ({"external": {"enabled": True, "type": "NodePort"}}, "gives full access"),
+    ({**OPEN, "external": {"enabled": True, "type": "NodePort"}}, "gives full access"),
     ({**SECURE, "external": {"enabled": True, "host": "kafka.example.com"}}, "a different name for each broker"),
     ({**SECURE, "external": {"enabled": True, "type": "NodePort", "sourceRanges": ["192.0.2.0/24"]}}, "only load bal"),
     ({"config": {"listeners": "A://:1"}}, "config cannot set listeners"),
@@ -86,12 +108,13 @@ def check_names(report, folder):
                            ({"fullnameOverride": "bus"}, "bus")):
         manifests = helm(folder, "template", "kafka", {**everything, **values})[1]
         names = re.findall(r'^metadata:\n  name: "?(?:default:)?([a-z0-9-]+)', manifests, re.M)
-        others = [name for name in names if not re.fullmatch(prefix + "(-(nodes|broker|controller|external-.))?", name)]
+        others = [name for name in names if not re.fullmatch(prefix + "(-(nodes|admin|broker|controller|external-.))?", name)]
         report.check(f"with {values}, all objects are named {prefix}-...", len(names) > 10 and not others
                      and f"{prefix}-controller-0.{prefix}-nodes." in manifests, others or "")
     plain, again, annotated, reused = (helm(folder, "template", "kafka", values)[1] for values in (
         {}, {}, {"serviceAccount": {"annotations": ROLE}},
-        {"serviceAccount": None, "nameOverride": None, "fullnameOverride": None, "deriveClusterId": False}))
+        {"serviceAccount": None, "nameOverride": None, "fullnameOverride": None, "deriveClusterId": False,
+         "networkPolicy": None, "securingStep": None, "tls": {"issuer": None}, "external": {"securedPort": None}}))
     report.check("helm template gives the same objects each time, without a cluster ID",
                  plain == again and "name: CLUSTER_ID" not in plain)
     report.check("the values of an earlier chart, which lack the newer keys, give the same", plain and reused == plain)
@@ -101,15 +124,14 @@ def check_names(report, folder):
                  json.dumps(ROLE, separators=",:") in account and "checksum/service-account" in annotated)
 
 
-def define_pod_monitors(api):
-    """Without the Prometheus Operator's schema, so only the object's metadata is validated."""
+def define_resource(api, group, kind):
+    """Without its operator's schema, so only the object's metadata is validated."""
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
-        "metadata": {"name": "podmonitors.monitoring.coreos.com"},
-        "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced",
-                 "names": {"plural": "podmonitors", "kind": "PodMonitor"},
+        "metadata": {"name": f"{kind.lower()}s.{group}"},
+        "spec": {"group": group, "scope": "Namespaced", "names": {"plural": kind.lower() + "s", "kind": kind},
                  "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
-    poll(lambda: b"monitoring.coreos.com" in api.open("GET", "/apis").read())
+    poll(lambda: group.encode() in api.open("GET", "/apis").read())
 
 
 def decode_all(text):
@@ -131,7 +153,8 @@ def try_pod(api, stateful_set):
 
 def check_dry_runs(report, folder, api):
     api.restricted_namespace("dry")
-    define_pod_monitors(api)
+    define_resource(api, "monitoring.coreos.com", "PodMonitor")
+    define_resource(api, "cert-manager.io", "Certificate")
     for name, values in GOOD.items():
         manifests = helm(folder, "template", "kafka", values, "-n", "dry")[1]
         status, output, error = run("kubectl", "create", "--dry-run=server", "--validate=strict",

@@ -7,6 +7,7 @@ import subprocess
 import time
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 from cluster import ROOT, sh
 from container import GATEWAY, write
@@ -38,10 +39,21 @@ def run(*command, text=None):
     return done.returncode, done.stdout, done.stderr.strip()
 
 
-def helm(folder, action, release, values, *options):
+def helm(folder, action, release, values, *options, chart=CHART):
     path = os.path.join(folder, "values.json")
     write(path, json.dumps({"image": {"repository": "registry.invalid/rookery"}, **values}))
-    return run("helm", action, *([release] if release else []), CHART, "-f", path, *options)
+    return run("helm", action, *([release] if release else []), chart, "-f", path, *options)
+
+
+def previous_chart(folder):
+    """Returns the path of the previous release's chart."""
+    commit = Path(ROOT, "tests/compat/releases").read_text().splitlines()[-1].split()[0]
+    sh("git", "-C", ROOT, "archive", f"--output={folder}/previous.tar", commit, "pack/helm")
+    sh("tar", "-C", folder, "-xf", f"{folder}/previous.tar")
+    # The pods run this build's server, which no longer accepts --standalone for one of several controllers.
+    start = Path(folder, "pack/helm/rookery/scripts/start")
+    start.write_text(start.read_text().replace("=--standalone", "=--initial-controllers=$node_id@$host:9093:$(rookery storage random-uuid)"))
+    return str(start.parents[1])
 
 
 class ControlPlane:

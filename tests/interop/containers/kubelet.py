@@ -45,6 +45,7 @@ class Pod:
         self.log = os.path.join(self.folder, "log")
         self.deleted, self.ready, self.probe_output = threading.Event(), False, ""
         self.sandbox = self.container = None
+        self.expected_status = 0
         os.makedirs(self.folder)
         write(self.log, "")
 
@@ -61,7 +62,10 @@ class Pod:
         if kind == "configMap":
             return self.api.call("GET", f"{self.kubelet.path}/configmaps/{source['name']}")["data"]
         if kind == "secret":
-            data = self.api.call("GET", f"{self.kubelet.path}/secrets/{source['secretName']}")["data"]
+            path, keys = f"{self.kubelet.path}/secrets/{source['secretName']}", {item["key"] for item in source.get("items", [])}
+            # The kubelet starts no container until the Secret has these keys.
+            while not keys <= (data := self.api.attempt("GET", path)[1].get("data", {})).keys():
+                time.sleep(0.5)
             paths = {item["key"]: item["path"] for item in source.get("items", [])} or {key: key for key in data}
             return {path: base64.b64decode(data[key]).decode() for key, path in paths.items()}
         if kind == "serviceAccountToken":
@@ -90,7 +94,8 @@ class Pod:
         return folders
 
     def _start(self, container, folders):
-        fields = {"metadata.name": self.name, "spec.nodeName": self.node, "status.hostIP": NODES[self.node][0]}
+        fields = {"metadata.name": self.name, "spec.nodeName": self.node, "status.hostIP": NODES[self.node][0],
+                  **{f"metadata.labels['{key}']": value for key, value in self.metadata["labels"].items()}}
         env = {"KUBERNETES_SERVICE_HOST": GATEWAY, "KUBERNETES_SERVICE_PORT": str(PORT)}
         for variable in container["env"]:
             value = REFERENCE.sub(lambda m: env.get(m[1], m[0]) if m[1] else "$", variable.get("value", ""))
@@ -142,10 +147,11 @@ class Pod:
             self.container.signal(signal.SIGKILL)
             return self.container.process.wait()
         end = time.monotonic() + self.spec["terminationGracePeriodSeconds"]
-        hook = self.container.run(*self.main["lifecycle"]["preStop"]["exec"]["command"], timeout=end - time.monotonic())
+        hook = self.container.run(*self.main["lifecycle"]["preStop"]["exec"]["command"],
+                                  timeout=min(end - time.monotonic(), 7200))
         self.kubelet.before_sigterm(self)
         status = self.container.stop(max(2, end - time.monotonic()))
-        if hook[0] or status:
+        if hook[0] or status != self.expected_status:
             self.kubelet.problems.append(f"{self.name}: preStop gave {hook}, and the exit status was {status}")
 
     def _run(self):
@@ -203,6 +209,12 @@ class Kubelet:
                 background(self._guarded, pod.live)
             if event["type"] == "DELETED" or "deletionTimestamp" in metadata:
                 self.pods[metadata["name"]].deleted.set()
+
+    def sync_volumes(self):
+        """Like the kubelet, this updates no terminating pod."""
+        for pod in self.pods.values():
+            if pod.container and not pod.deleted.is_set():
+                pod.sync_volumes()
 
     def claim(self, name):
         return os.path.join(self.folder, name)

@@ -10,10 +10,10 @@ TOPIC, PARTITIONS = "load", 3
 
 
 class Load:
-    def __init__(self, folder, bootstrap):
-        self.path = os.path.join(folder, "acknowledged.1")
+    def __init__(self, folder, bootstrap, number=1):
+        self.path = os.path.join(folder, f"acknowledged.{number}")
         self.producer = subprocess.Popen(
-            [sys.executable, stream.__file__, "produce", bootstrap, TOPIC, str(PARTITIONS), "1", self.path, "1000",
+            [sys.executable, stream.__file__, "produce", bootstrap, TOPIC, str(PARTITIONS), str(number), self.path, "1000",
              "200", "500"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def finish(self, report, what):
@@ -21,9 +21,11 @@ class Load:
         output = self.producer.communicate(timeout=400)[0].strip()
         report.check(f"{what}: every record was acknowledged", self.producer.returncode == 0, output)
 
-    def verify(self, report, what, bootstrap):
+    def verify(self, report, what, bootstrap, *others):
+        """others: the other loads that have written to the topic."""
         for partition in range(PARTITIONS):
-            command = [sys.executable, stream.__file__, "check", bootstrap, TOPIC, str(partition), self.path]
+            command = [sys.executable, stream.__file__, "check", bootstrap, TOPIC, str(partition),
+                       *(load.path for load in (self, *others))]
             done = subprocess.run(command, capture_output=True, text=True, timeout=400)
             report.check(f"{what}: partition {partition} lost nothing",
                          done.returncode == 0 and not done.stdout.startswith("acknowledged 0 "),

@@ -1,20 +1,37 @@
 """release.py: one Helm release in its own namespace, with what the scenarios do to it and ask of it."""
 import base64
+import contextlib
 import re
+import threading
+from pathlib import Path
 
 import pytest
 
-from control_plane import helm, poll
+import ways
+from container import background
+from control_plane import CHART, helm, make_certificate, poll, run
 from kubelet import Kubelet
 from load import PARTITIONS, TOPIC
+from raw import Closed, Conn
 
 ADMIN = ("--command-config", "/tmp/admin.properties")
+TOOLS = ["helm", "template"]
+
+
+def login(ca, user, password):
+    return {"ca": ca + ".crt", "login": ["SCRAM-SHA-512", user, password],
+            "librdkafka": {"security.protocol": "SASL_SSL", "ssl.ca.location": ca + ".crt", "sasl.username": user,
+                           "sasl.mechanism": "SCRAM-SHA-512", "sasl.password": password}}
 
 
 class Release:
-    """The release is named rookery, so its pods are rookery-broker-N and rookery-controller-N."""
+    """The release is named rookery, so its pods are rookery-broker-N and rookery-controller-N.
 
-    def __init__(self, report, api, engine, namespace, values):
+    With the tool "template", kubectl applies the output of `helm template`, so Helm never sees the cluster.
+    """
+
+    def __init__(self, report, api, engine, namespace, values, tool="helm"):
+        self.tool, self.chart = tool, CHART
         self.report, self.api, self.namespace, self.values = report, api, namespace, values
         api.restricted_namespace(namespace)
         self.kubelet = Kubelet(api, engine, namespace)
@@ -35,10 +52,15 @@ class Release:
     # --- Kubernetes
 
     def helm(self, action, **changes):
-        """Returns Helm's error, or "" after it has applied the changes."""
-        status, _, error = helm(self.folder, action, "rookery", {**self.values, **changes}, "-n", self.namespace)
+        """Returns the tool's error, or "" after it has applied the changes. None removes a value."""
+        values = {key: value for key, value in {**self.values, **changes}.items() if value is not None}
+        status, self.output, error = helm(self.folder, action if self.tool == "helm" else "template", "rookery", values,
+                                          "-n", self.namespace, chart=self.chart)
+        if status == 0 and self.tool == "template":
+            status, _, error = run("kubectl", "apply", "-f", "-", text=self.output)
         if status == 0:
-            self.values = {**self.values, **changes}
+            self.values = values
+        self.kubelet.sync_volumes()
         return error if status else ""
 
     def apply(self, action, **changes):
@@ -49,20 +71,41 @@ class Release:
         self.api.attempt("DELETE", f"{self.kubelet.path}/secrets/{name}")
         self.api.call("POST", f"{self.kubelet.path}/secrets", {
             "metadata": {"name": name}, "data": {k: base64.b64encode(v.encode()).decode() for k, v in data.items()}})
-        for pod in self.kubelet.pods.values():
-            pod.sync_volumes()
+        self.kubelet.sync_volumes()
+
+    def issue(self, secret, ca, subject, names):
+        """Puts a new certificate into the Secret, and into the files ca-node.crt and ca-node.key."""
+        make_certificate(ca + "-node", subject, ",".join(names), ca)
+        files = {"tls.crt": ca + "-node.crt", "tls.key": ca + "-node.key", "ca.crt": ca + ".crt"}
+        self.secret(secret, {key: Path(path).read_text() for key, path in files.items()})
+
+    def read_secret(self, name):
+        data = self.api.call("GET", f"{self.kubelet.path}/secrets/{name}").get("data", {})
+        return {key: base64.b64decode(value).decode() for key, value in data.items()}
+
+    def administrator(self, *ports):
+        """Returns the generated login. From now on, the suite's clients use it on these ports."""
+        secret, ca = self.read_secret("rookery-admin"), self.kubelet.folder + "/ca"
+        Path(ca + ".crt").write_text(secret["ca.crt"])
+        way = login(ca, secret["username"], secret["password"])
+        ways.tell(ca + "-ways.json", dict.fromkeys(ports, way))
+        return way
+
+    def host(self, name):
+        return f"rookery-{name}.rookery-nodes.{self.namespace}.svc.cluster.local"
 
     def pod(self, name):
         return self.kubelet.pods.get("rookery-" + name)
 
     def settled(self):
         """What `kubectl rollout status` waits for, in every StatefulSet."""
-        pods = self.kubelet.pods.values()
+        pods = [pod for pod in self.kubelet.pods.values() if pod.sandbox or not pod.deleted.is_set()]
         if not pods or not all(p.ready and not p.deleted.is_set() for p in pods):
             return False
         sets = self.api.call("GET", f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets")["items"]
         return all(s["status"].get("observedGeneration") == s["metadata"]["generation"]
                    and s["status"].get("updatedReplicas") == s["status"].get("readyReplicas") == s["spec"]["replicas"]
+                   and s["status"]["currentRevision"] == s["status"]["updateRevision"]
                    for s in sets)
 
     def hold(self, *names):
@@ -98,9 +141,9 @@ class Release:
             raise RuntimeError(f"rookery {' '.join(arguments)}: {output}")
         return output
 
-    def voters(self):
+    def voters(self, pod="broker-0"):
         """The directory ID of each voter."""
-        rows = [line.split() for line in self.rookery("metadata-quorum", "describe", "--replication").splitlines()]
+        rows = [line.split() for line in self.rookery("metadata-quorum", "describe", "--replication", pod=pod).splitlines()]
         return {int(row[0]): row[1] for row in rows if row[-1] in ("Leader", "Follower")}
 
     def create_topic(self):
@@ -109,6 +152,42 @@ class Release:
     def isrs(self, pod="broker-0"):
         output = self.rookery("topics", "--describe", "--topic", TOPIC, pod=pod)
         return [set(ids.split(",")) for ids in re.findall(r"\tIsr: (\S*)", output)]
+
+    def replicas(self, pod="broker-0"):
+        """The brokers of each partition of all topics, with those that a reassignment adds or removes."""
+        output = self.rookery("topics", "--describe", pod=pod)
+        return [{int(i) for i in ids.split(",")} for ids in re.findall(r"\tReplicas: (\S*)", output)]
+
+    def brokers(self):
+        """The registered brokers, also the fenced ones."""
+        rows = self.rookery("cluster", "list-endpoints", "--include-fenced-brokers").splitlines()[1:]
+        return {int(row.split()[0]) for row in rows}
+
+    def watch_leaders(self, *topics):
+        """Asks a broker ten times a second. The returned function ends that, and checks that no leader was missing."""
+        done, offline, answers = threading.Event(), set(), []
+
+        def ask():
+            host, port = self.bootstrap.split(":")
+            with Conn(int(port), host=host, timeout=2) as connection:
+                while not done.wait(0.1):
+                    brokers, told = connection.metadata(*topics)
+                    answers.append(1)
+                    offline.update((topic, index) for topic, (_, partitions) in told.items()
+                                   for index, leader, _, _ in partitions if leader not in brokers)
+
+        def watch():
+            while not done.wait(0.1):
+                with contextlib.suppress(OSError, Closed):  # that broker restarts
+                    ask()
+
+        def finish():
+            done.set()
+            thread.join()
+            self.check("no partition was ever offline", len(answers) > 20 and not offline,
+                       f"{len(answers)} answers; {sorted(offline)}")
+        thread = background(watch)
+        return finish
 
     def watch_stops(self):
         """Returns a list that gets a (pod, safe) pair whenever a pod is about to get SIGTERM."""

@@ -9,46 +9,17 @@ from confluent_kafka.admin import AdminClient
 
 import chart_values
 import ways
-from container import Engine
-from control_plane import ControlPlane, helm, make_certificate, poll, run
-from kubelet import NODES, http_status, register_nodes
+from chart_fixtures import *  # noqa: F401, F403
+from chart_values import OPEN, SMALL
+from control_plane import helm, make_certificate, poll, run
+from kubelet import NODES, http_status
 from load import PARTITIONS, TOPIC, Load
-from minio import install
 from raw import Closed, Conn
-from release import ADMIN, Release
+from release import ADMIN, Release, login
 
 BROKERS = ["broker-0", "broker-1", "broker-2"]
 CONTROLLERS = ["controller-0", "controller-1", "controller-2"]
-PACKAGES = {"helm": "kubernetes-helm", "kubectl": "kubernetes-client", "kube-apiserver": "kubernetes-server", "etcd": "etcd"}
 pytestmark = pytest.mark.time_limit(900)
-
-
-@pytest.fixture(scope="session", autouse=True)
-def programs():
-    for program, package in PACKAGES.items():
-        os.environ["PATH"] += os.pathsep + str(install(program, package).parent)
-
-
-@pytest.fixture(autouse=True)
-def private_settings(namespace, scratch):
-    """Nothing may use the caller's own cluster or Helm settings."""
-    for name in [name for name in os.environ if name.startswith(("HELM_", "KUBERNETES_"))]:
-        del os.environ[name]
-    for name in "KUBECONFIG", "KUBECACHEDIR", "HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME":
-        os.environ[name] = os.path.join(scratch, name.lower())
-
-
-@pytest.fixture
-def engine(scratch):
-    return Engine(scratch)
-
-
-@pytest.fixture
-def api(engine):
-    api = ControlPlane(os.path.join(engine.folder, "control-plane"))
-    register_nodes(api)
-    yield api
-    api.stop()
 
 
 def test_templates(check, scratch):
@@ -84,7 +55,7 @@ def install_with_a_pod_missing(release):
     release.expect("all pods become Ready", release.settled)
     release.check("all three are voters", set(release.voters()) == {0, 1, 2})
     status, output = release.pod("broker-0").container.run("sh", "-c", "grep Uid /proc/1/status; touch /etc/x")
-    release.check("the server is process 1 of user 1000, with a read-only root",
+    release.check("the container runs as user 1000, with a read-only root",
                   status != 0 and "Uid:\t1000" in output and "Read-only" in output)
     pod = release.pod("broker-1")
     port, path = (pod.metadata["annotations"]["prometheus.io/" + key] for key in ("port", "path"))
@@ -161,7 +132,7 @@ def restart_all_and_lose_a_volume(release):
 
 def test_combined(check, api, engine):
     # With small fetches, a throttled follower cannot catch up in its first one.
-    release = Release(check, api, engine, "combined", {"config": {"replica.fetch.max.bytes": 4096}})
+    release = Release(check, api, engine, "combined", {**OPEN, "config": {"replica.fetch.max.bytes": 4096}})
     install_with_a_pod_missing(release)
     release.create_topic()
     load = Load(release.kubelet.folder, release.bootstrap)
@@ -182,22 +153,13 @@ PASSWORD = 'a, b\\"$(c)=[d]'
 def issue_certificate(release, ca):
     names = [f"DNS:{prefix}.{release.namespace}.svc.cluster.local" for prefix in ("rookery", "*.rookery-nodes")]
     names += [f"IP:{address}" for address, _ in NODES.values()]
-    make_certificate(ca + "-node", "/O=Example, Inc./CN=rookery-node", ",".join(names), ca)
-    files = {"tls.crt": ca + "-node.crt", "tls.key": ca + "-node.key", "ca.crt": ca + ".crt"}
-    release.secret("tls", {key: Path(path).read_text() for key, path in files.items()})
+    release.issue("tls", ca, "/O=Example, Inc./CN=rookery-node", names)
     return Path(ca + "-node.crt").read_text()
 
 
-def login(ca, user, password):
-    return {"ca": ca + ".crt", "login": ["SCRAM-SHA-512", user, password],
-            "librdkafka": {"security.protocol": "SASL_SSL", "ssl.ca.location": ca + ".crt", "sasl.username": user,
-                           "sasl.mechanism": "SCRAM-SHA-512", "sasl.password": password}}
-
-
 def admits(release, pod, port, way):
-    host = f"rookery-{pod}.rookery-nodes.{release.namespace}.svc.cluster.local"
     try:
-        with Conn(port, host=host, way=way) as connection:
+        with Conn(port, host=release.host(pod), way=way) as connection:
             return connection.api_versions()[0] == 0
     except (OSError, Closed):
         return False
@@ -267,12 +229,12 @@ def test_separate(check, api, engine):
 # --- one node that grows
 
 def test_grow(check, api, engine):
-    release = Release(check, api, engine, "grow", {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}})
+    release = Release(check, api, engine, "grow", {**OPEN, **SMALL, "brokers": {"replicas": 1}, "controllers": {"replicas": 1}})
     release.apply("install")
     release.expect("a single pod becomes Ready", release.settled)
     release.create_topic()
     load, first = Load(release.kubelet.folder, release.bootstrap), release.pod("broker-0")
-    release.apply("upgrade", brokers={"replicas": 3})
+    release.apply("upgrade", brokers={"replicas": 3}, config=None)
     release.expect("a sole voter with the only replicas restarts without waiting",
                    lambda: replaced(release, first) and release.settled())
     release.apply("upgrade", controllers={"replicas": 3})
@@ -283,20 +245,16 @@ def test_grow(check, api, engine):
     release.check("without a vote, and without a restart of the others",
                   set(release.voters()) == {0, 1, 2} and not any(replaced(release, pod) for pod in old.values()))
     release.rookery("cluster", "balance", "--min-replicas", "3", "--sample", "0")
-    release.rookery("cluster", "drain", "3", "--wait", "--save", "/tmp/drain.json")
     release.apply("upgrade", brokers={"replicas": 3})
-    release.expect("after a drain, it can be removed again", lambda: not release.pod("broker-3").container.running())
-    release.rookery("cluster", "unregister", "--id", "3")
+    release.expect("it can be removed again", lambda: release.settled() and release.brokers() == {0, 1, 2})
     release.check("and the others have all replicas", release.isrs() == [set("012")] * PARTITIONS)
     status, output = release.pod("broker-0").container.run(
         "rookery", "cluster", "doctor", "--sample", "1", "--only", "quorum,brokers,replicas", *ADMIN)
     release.check("the doctor works in a pod, and finds nothing", status == 0, output if status else "")
-    for change, message in (({"controllers": {"replicas": 1}}, "cannot shrink from 3 to 1"),
-                            ({"brokers": {"replicas": 1}, "controllers": {"replicas": 1}},
-                             "brokers.replicas cannot shrink from 3 to 1"),
-                            ({"clusterId": "A" * 22}, "clusterId cannot change"),
+    for change, message in (({"clusterId": "A" * 22}, "clusterId cannot change"),
                             ({"mode": "separate"}, "mode cannot change"),
-                            (chart_values.TLS, "tls.enabled cannot change")):
+                            ({"tls": None}, "Set tls.enabled=false to keep it"),
+                            ({"tls": None, "securingStep": 2}, "cannot go from 0 to 2")):
         release.check(f"an upgrade is refused: {message}", message in release.helm("upgrade", **change))
     load.finish(check, "grow")
     load.verify(check, "grow", release.bootstrap)
@@ -316,7 +274,8 @@ def uninstall(release):
 
 
 def test_identity(check, api, engine):
-    release = Release(check, api, engine, "identity", {"brokers": {"replicas": 2}, "controllers": {"replicas": 1}})
+    release = Release(check, api, engine, "identity",
+                      {**OPEN, **SMALL, "brokers": {"replicas": 2}, "controllers": {"replicas": 1}})
     generated = []
     for _ in range(2):
         release.apply("install")
@@ -330,14 +289,12 @@ def test_identity(check, api, engine):
             release.kubelet.lose_volume("rookery-" + name)
     release.check("two releases with the same names have different IDs", generated[0] != generated[1], generated)
 
-    # Earlier charts passed an ID to the pods and stored it in the ConfigMap, as clusterId does.
     old = "5f0c1d2e3a4b5c6d7e8f9A"
     release.apply("install", clusterId=old)
     release.expect("a release with a given ID starts", release.settled)
     release.create_topic()
     release.apply("upgrade", clusterId="")
-    release.expect("helm upgrade keeps the ID of an installed release",
-                   lambda: release.settled() and release.pod("broker-0").container.env.get("CLUSTER_ID") == old)
+    release.expect("without the value, it keeps that ID", lambda: release.settled() and cluster_id(release) == old)
     uninstall(release)
     release.kubelet.lose_volume("rookery-broker-1")
     manifests = helm(engine.folder, "template", "rookery", release.values, "-n", release.namespace)[1]

@@ -15,12 +15,39 @@
 {{- end -}}
 
 {{/*
-The ID that the pods must have, or nothing if scripts/start takes it from the volumes or generates it. A template cannot
-generate it, because `helm template` would give another result each time. An installed release keeps an ID that it has.
+What follows from the values for security, as YAML. Values that are reused from an earlier chart lack the newer keys.
+certificates: none, generated, cert-manager or secret. firstSetTls: whether the ports 9092 to 9095 have TLS.
 */}}
-{{- define "rookery.clusterId" -}}
-{{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "rookery.name" .)).data -}}
-{{- .Values.clusterId | default ($installed).clusterId | default "" -}}
+{{- define "rookery.security" -}}
+{{- $v := .Values -}}
+{{- $step := int $v.securingStep -}}
+{{- $tls := dig "enabled" true $v.tls -}}
+tls: {{ $tls }}
+firstSetTls: {{ and $tls (eq $step 0) }}
+auth: {{ dig "enabled" $tls $v.auth }}
+networkPolicy: {{ dig "enabled" (and $tls (has $step (list 0 3))) ($v.networkPolicy | default dict) }}
+certificates: {{ if not $tls }}none{{ else if $v.tls.secretName }}secret
+  {{- else if ($v.tls.issuer).name }}cert-manager{{ else }}generated{{ end }}
+{{- end -}}
+
+{{/*
+The sets of listeners, as YAML. The second exists only with securingStep. A set has four ports: for clients, controllers,
+brokers and external clients. externalPort is that of the load balancers, or the first node port.
+*/}}
+{{- define "rookery.listenerSets" -}}
+{{- $v := .Values -}}
+{{- $step := int $v.securingStep -}}
+{{- $security := include "rookery.security" . | fromYaml -}}
+{{- if lt $step 3 }}
+- suffix: ""
+  port: 9092
+  externalPort: {{ eq $v.external.type "NodePort" | ternary $v.external.firstNodePort $v.external.port }}
+  nodes: {{ $security.firstSetTls | ternary "SSL" "PLAINTEXT" }}
+  clients: {{ $security.firstSetTls | ternary ($security.auth | ternary "SASL_SSL" "SSL") "PLAINTEXT" }}
+{{- end }}
+{{- if gt $step 0 }}
+- {suffix: TLS, port: 9096, externalPort: {{ int $v.external.securedPort }}, nodes: SSL, clients: SASL_SSL}
+{{- end }}
 {{- end -}}
 
 {{- define "rookery.selector" -}}
@@ -48,4 +75,21 @@ broker{{ if eq .Values.mode "separate" }} controller{{ end }}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
 capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{/* The names of the Secrets that the pods fill, as YAML. */}}
+{{- define "rookery.generatedSecrets" -}}
+{{- $security := include "rookery.security" . | fromYaml -}}
+{{- if eq $security.certificates "generated" }}
+- {{ include "rookery.name" . }}-ca
+{{- end }}
+{{- if $security.auth }}
+- {{ include "rookery.name" . }}-admin
+{{- end }}
+{{- end -}}
+
+{{/* Annotations that keep Helm and Argo CD from deleting an object, as YAML. */}}
+{{- define "rookery.keep" -}}
+helm.sh/resource-policy: keep
+argocd.argoproj.io/sync-options: Prune=false,Delete=false
 {{- end -}}

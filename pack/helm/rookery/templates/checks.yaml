@@ -1,6 +1,9 @@
 {{- /* Refuses combinations of values that values.schema.json cannot explain well. This file creates no object. */ -}}
 {{- $v := .Values -}}
 {{- $name := include "rookery.name" . -}}
+{{- $security := include "rookery.security" . | fromYaml -}}
+{{- $step := int $v.securingStep -}}
+{{- $policy := $v.networkPolicy | default dict -}}
 
 {{- if not $v.image.repository -}}
 {{- fail (print "image.repository is not set. Build the image from pack/Containerfile, push it to your registry, "
@@ -23,22 +26,35 @@
 {{- fail "controllers.config has no effect with mode=combined. Move its keys to config." -}}
 {{- end -}}
 
-{{- if and $v.tls.enabled (not $v.tls.secretName) -}}
-{{- fail "tls.enabled needs tls.secretName: a Secret with tls.crt, tls.key and ca.crt." -}}
+{{- if and $step (not (and $security.tls $security.auth)) -}}
+{{- fail "securingStep turns TLS and authentication on. Remove tls.enabled=false and auth.enabled=false." -}}
 {{- end -}}
-{{- if and $v.tls.secretName (not $v.tls.enabled) -}}
-{{- fail (print "tls.secretName is set, but the listeners would be unencrypted. Set tls.enabled=true, or remove "
-  "tls.secretName.") -}}
+{{- if and (or $v.tls.secretName ($v.tls.issuer).name) (not $security.tls) -}}
+{{- fail (print "tls.secretName or tls.issuer is set, but the listeners would be unencrypted. Remove it, or remove "
+  "tls.enabled=false.") -}}
 {{- end -}}
-{{- if and $v.auth.enabled (not $v.tls.enabled) -}}
+{{- if and $v.tls.secretName ($v.tls.issuer).name -}}
+{{- fail "tls.secretName and tls.issuer are two sources of the certificate. Remove one." -}}
+{{- end -}}
+{{- /* Every release of the chart 0.9.0 that has TLS has these two values, and had other defaults. */ -}}
+{{- if and $v.tls.enabled $v.tls.secretName (not $step) (not (and (hasKey $v.auth "enabled") (hasKey $policy "enabled"))) -}}
+{{- fail (print "With tls.enabled and tls.secretName, also set auth.enabled and networkPolicy.enabled, because their "
+  "defaults have changed. To keep an installation of the chart 0.9.0 as it is, set the missing ones to false. For a "
+  "new one, set them to true.") -}}
+{{- end -}}
+{{- if and $security.auth (not $security.tls) -}}
 {{- fail "auth.enabled needs tls.enabled, because the nodes authenticate each other with their certificate." -}}
 {{- end -}}
-{{- if and $v.auth.enabled (not $v.auth.secretName) -}}
-{{- fail "auth.enabled needs auth.secretName: a Secret whose keys are user names and whose values are passwords." -}}
+{{- if and (or $v.auth.secretName $v.auth.superUsers) (not $security.auth) -}}
+{{- fail (print "auth.secretName or auth.superUsers is set, but clients would not be authenticated. Turn "
+  "authentication on, or remove them.") -}}
 {{- end -}}
-{{- if and (or $v.auth.secretName $v.auth.superUsers) (not $v.auth.enabled) -}}
-{{- fail (print "auth.secretName or auth.superUsers is set, but clients would not be authenticated. Set "
-  "auth.enabled=true, or remove them.") -}}
+{{- if and (or $policy.clientsFrom $policy.metricsFrom) (not $security.networkPolicy) (not $step) -}}
+{{- fail (print "networkPolicy.clientsFrom or metricsFrom is set, but there would be no NetworkPolicy. Set "
+  "networkPolicy.enabled=true, or remove them.") -}}
+{{- end -}}
+{{- if and $security.networkPolicy $v.metrics.podMonitor.enabled (not $policy.metricsFrom) -}}
+{{- fail "The NetworkPolicy would keep Prometheus from the PodMonitor's port. Name its pods in networkPolicy.metricsFrom." -}}
 {{- end -}}
 {{- range $v.auth.superUsers -}}
 {{- if hasPrefix "User:" . -}}
@@ -47,9 +63,21 @@
 {{- end -}}
 
 {{- if $v.external.enabled -}}
-{{- if not (or $v.auth.enabled $v.external.allowUnauthenticated) -}}
-{{- fail (print "external.enabled without auth.enabled gives full access to everyone who can reach the Services. "
-  "Set auth.enabled=true, or confirm with external.allowUnauthenticated=true.") -}}
+{{- if not (or (and $security.auth (has $step (list 0 3))) $v.external.allowUnauthenticated) -}}
+{{- fail (print "external.enabled without authentication gives full access to everyone who can reach the Services. "
+  "Turn authentication on, or confirm with external.allowUnauthenticated=true.") -}}
+{{- end -}}
+{{- if and $step (not $v.external.securedPort) -}}
+{{- fail (print "With securingStep, external clients move to a second port. Set external.securedPort to a free port "
+  "of the load balancers, or to the first of a free range of node ports.") -}}
+{{- end -}}
+{{- $first := eq $v.external.type "NodePort" | ternary $v.external.firstNodePort $v.external.port | int -}}
+{{- $second := int $v.external.securedPort -}}
+{{- if lt (sub (max $first $second) (min $first $second)) (eq $v.external.type "NodePort" | ternary (int $v.brokers.replicas) 1) -}}
+{{- fail "external.securedPort gives a broker a port that is in use for plaintext clients. Choose another." -}}
+{{- end -}}
+{{- if and (eq $security.certificates "cert-manager") (not $v.external.host) -}}
+{{- fail "With tls.issuer, the certificate needs the brokers' external names. Set external.host." -}}
 {{- end -}}
 {{- if and (eq $v.external.type "LoadBalancer") (not (contains "{id}" $v.external.host)) -}}
 {{- fail (print "external.type=LoadBalancer needs a different name for each broker. Set external.host to a "
@@ -85,7 +113,23 @@
 {{- end -}}
 {{- end -}}
 
-{{- /* Changes that a rolling restart cannot make. `helm template` sees no installed release, and skips these. */ -}}
+{{- $own := merge (dict) $v.brokers.config $v.config -}}
+{{- if and (lt (int $v.brokers.replicas) 3)
+  (not (and (hasKey $own "default.replication.factor") (hasKey $own "min.insync.replicas"))) -}}
+{{- fail (printf (print "brokers.replicas=%v is too few for three replicas with min.insync.replicas=2, so one failed "
+  "broker could lose acknowledged records. Keep three brokers, or accept that under config, with "
+  "default.replication.factor: %[1]v and min.insync.replicas: 1.") $v.brokers.replicas) -}}
+{{- end -}}
+{{- $all := merge (dict) $own (include "rookery.defaultConfig" . | fromYaml) -}}
+{{- if gt (int (get $all "min.insync.replicas")) (int $v.brokers.replicas) -}}
+{{- fail (printf "min.insync.replicas is %v, but brokers.replicas is %v. Lower it, or add brokers."
+  (get $all "min.insync.replicas") $v.brokers.replicas) -}}
+{{- end -}}
+
+{{- /*
+Changes that a rolling restart cannot make. The lookups only refuse, and never change what is rendered. `helm template`
+sees no installed release, so the StatefulSets' selectors and scripts/pre-stop guard the same in the cluster.
+*/ -}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace $name -}}
 {{- if and .Release.IsUpgrade (not $installed) -}}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
@@ -114,18 +158,21 @@
 {{- fail (printf "mode cannot change from %s to %s. Install another release, and mirror the topics to it."
   .mode $v.mode) -}}
 {{- end -}}
-{{- if lt (add1 $v.brokers.replicas) (int .brokers) -}}
-{{- fail (printf (print "brokers.replicas cannot shrink from %s to %v in one upgrade: partitions could lose all "
-  "their replicas. Set brokers.replicas=%s to keep the brokers. To remove brokers, drain the last one and lower "
-  "the value by one, for each in turn.") .brokers $v.brokers.replicas .brokers) -}}
+{{- /* Only the chart of 0.9.0 recorded these numbers. */ -}}
+{{- if or (lt (int $v.brokers.replicas) (int .brokers)) (lt (int $v.controllers.replicas) (int .controllers)) -}}
+{{- fail (printf (print "The installed pods cannot drain their nodes. First upgrade with brokers.replicas=%s and "
+  "controllers.replicas=%s, and lower them when that rollout has ended.") .brokers .controllers) -}}
 {{- end -}}
-{{- if lt (int $v.controllers.replicas) (int .controllers) -}}
-{{- fail (printf (print "controllers.replicas cannot shrink from %s to %v: the removed pods would remain "
-  "voters, and the quorum could lose its majority.") .controllers $v.controllers.replicas) -}}
+{{- if not (has (int (sub $step (int .securingStep))) (list -1 0 1)) -}}
+{{- fail (printf (print "securingStep cannot go from %d to %d at once, because old and new pods could not connect to "
+  "each other. Keep it, or change it by one in each upgrade.") (int .securingStep) $step) -}}
 {{- end -}}
-{{- if ne .tls (toString $v.tls.enabled) -}}
-{{- fail (print "tls.enabled cannot change in a rolling restart, because old and new pods could not connect to "
-  "each other. Uninstall the release, which keeps the volumes, and install it again under the same "
-  "name.") -}}
+{{- if and (eq .tls "false") $security.firstSetTls -}}
+{{- fail (print "This release runs without TLS, and a rolling restart cannot turn it on at once. Set tls.enabled=false "
+  "to keep it as it is, or follow \"Secure an open cluster\" in doc/kubernetes.md.") -}}
+{{- end -}}
+{{- if and (eq .tls "true") (not $security.firstSetTls) -}}
+{{- fail (print "This release was installed with TLS, so tls.enabled cannot change, and securingStep does not apply. "
+  "To turn TLS off, uninstall the release, which keeps the volumes, and install it again under the same name.") -}}
 {{- end -}}
 {{- end -}}

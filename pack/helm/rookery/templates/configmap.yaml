@@ -7,11 +7,10 @@ metadata:
   labels: {{- include "rookery.labels" . | nindent 4 }}
 data:
   # The next upgrade compares its values with these.
-  clusterId: {{ include "rookery.clusterId" . | quote }}
+  clusterId: {{ .Values.clusterId | quote }}
   mode: {{ .Values.mode }}
-  brokers: {{ .Values.brokers.replicas | quote }}
-  controllers: {{ .Values.controllers.replicas | quote }}
-  tls: {{ .Values.tls.enabled | quote }}
+  tls: {{ (include "rookery.security" . | fromYaml).firstSetTls | quote }}
+  securingStep: {{ int .Values.securingStep | quote }}
   # All pods. The list is not in the pod template, so that adding a broker restarts no other pod.
   nodes: |
     {{- range $component := include "rookery.components" . | splitList " " | reverse }}

@@ -9,6 +9,29 @@ metadata:
   annotations: {{ toJson . }}
   {{- end }}
 automountServiceAccountToken: false
+---
+# A pod learns from its StatefulSet why it ends. The pods also fill the Secrets of secrets.yaml.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "rookery.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}-broker, {{ $name }}-controller], verbs: [get]}
+  {{- with include "rookery.generatedSecrets" . | fromYamlArray }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson . }}, verbs: [get, patch]}
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "rookery.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
 {{- if .Values.rack.enabled }}
 {{- $role := printf "%s:%s:rack" .Release.Namespace $name | quote }}
 ---

@@ -1,5 +1,7 @@
 {{- $name := include "rookery.name" . -}}
-# The bootstrap address of clients. It leads to the brokers that are Ready.
+{{- $sets := include "rookery.listenerSets" . | fromYamlArray -}}
+# The bootstrap address of clients. It leads to the brokers that are Ready. It has the ports of every securingStep, so
+# that a refused change of that value cuts no client off.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,6 +14,7 @@ spec:
     app.kubernetes.io/component: broker
   ports:
     - {name: tcp-client, port: 9092, targetPort: client}
+    - {name: tcp-clienttls, port: 9096, targetPort: clienttls}
 ---
 # The DNS names of the pods. Nodes need them to become Ready, and a terminating broker still leads partitions.
 apiVersion: v1
@@ -25,9 +28,11 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "rookery.selector" . | nindent 4 }}
   ports:
-    - {name: tcp-client, port: 9092}
-    - {name: tcp-controller, port: 9093}
-    - {name: tcp-internal, port: 9094}
+    {{- range $sets }}
+    - {name: tcp-client{{ lower .suffix }}, port: {{ .port }}}
+    - {name: tcp-controller{{ lower .suffix }}, port: {{ add .port 1 }}}
+    - {name: tcp-internal{{ lower .suffix }}, port: {{ add .port 2 }}}
+    {{- end }}
     - {name: http, port: 9644}
 {{- $external := .Values.external }}
 {{- range $id := until ($external.enabled | ternary (int .Values.brokers.replicas) 0) }}
@@ -38,9 +43,9 @@ metadata:
   name: {{ $name }}-external-{{ $id }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "rookery.labels" $ | nindent 4 }}
-  {{- with $external.annotations }}
-  annotations: {{ toJson . | replace "{id}" (toString $id) }}
-  {{- end }}
+  {{- /* A broker that is being drained still leads partitions, so its Service must outlast its place in the values. */}}
+  {{- $annotations := merge (dict) $external.annotations (include "rookery.keep" $ | fromYaml) }}
+  annotations: {{ toJson $annotations | replace "{id}" (toString $id) }}
 spec:
   type: {{ $external.type }}
   # The metadata decides which broker a client uses, whether or not its pod is Ready.
@@ -58,4 +63,12 @@ spec:
       {{- if eq $external.type "NodePort" }}
       nodePort: {{ add $external.firstNodePort $id }}
       {{- end }}
+    {{- with $external.securedPort }}
+    - name: tcp-externaltls
+      port: {{ . }}
+      targetPort: externaltls
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ add . $id }}
+      {{- end }}
+    {{- end }}
 {{- end }}

@@ -1,13 +1,25 @@
 {{- $name := include "rookery.name" . -}}
 {{- $v := .Values -}}
+{{- $security := include "rookery.security" . | fromYaml -}}
+{{- $sets := include "rookery.listenerSets" . | fromYamlArray -}}
+{{- $step := int $v.securingStep -}}
+{{- $mountsTls := has $security.certificates (list "secret" "cert-manager") -}}
+{{- $restartSeconds := add $v.restart.waitSeconds $v.restart.shutdownSeconds -}}
 {{- range $component := include "rookery.components" . | splitList " " }}
 {{- $set := index $v (print $component "s") }}
 {{- $broker := eq $component "broker" }}
 {{- $voters := and $broker (eq $v.mode "separate") | ternary 0 (int $v.controllers.replicas) }}
 {{- $rack := and $broker $v.rack.enabled }}
 {{- $external := and $broker $v.external.enabled }}
-{{- $users := and $broker $v.auth.enabled }}
+{{- $users := and $broker $v.auth.secretName }}
 {{- $selector := printf "%s\napp.kubernetes.io/component: %s" (include "rookery.selector" $) $component | fromYaml }}
+{{- /*
+A selector cannot change, so the API server refuses to apply the defaults to an open cluster, whatever tool applies them.
+*/}}
+{{- $fixedSelector := deepCopy $selector }}
+{{- if and $security.firstSetTls (ne $security.certificates "secret") }}
+{{- $_ := set $fixedSelector "rookery/certificates" $security.certificates }}
+{{- end }}
 {{- $config := include "rookery.defaultConfig" $ | fromYaml }}
 {{- range list $v.config $set.config (include "rookery.managedConfig" $ | fromYaml) }}
 {{- range $key, $value := . }}{{ $_ := set $config $key $value }}{{ end }}
@@ -21,6 +33,13 @@ metadata:
   labels:
     {{- include "rookery.labels" $ | nindent 4 }}
     app.kubernetes.io/component: {{ $component }}
+  # scripts/pre-stop compares these with the values of the pod that ends.
+  annotations:
+    rookery/mode: {{ $v.mode }}
+    rookery/voters: {{ quote $v.controllers.replicas }}
+    rookery/cluster-id: {{ quote $v.clusterId }}
+    rookery/certificates: {{ $security.certificates }}
+    rookery/securing-step: {{ quote $step }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ $set.replicas }}
@@ -28,10 +47,11 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:
-    matchLabels: {{ toJson $selector }}
+    matchLabels: {{ toJson $fixedSelector }}
   template:
     metadata:
-      labels: {{- merge (dict) $selector $set.podLabels | toYaml | nindent 8 }}
+      {{- $labels := $security.networkPolicy | ternary (dict "rookery/network-policy" "true") (dict) }}
+      labels: {{- merge $labels $fixedSelector $set.podLabels | toYaml | nindent 8 }}
       {{- $annotations := dict "checksum/scripts" (($.Files.Glob "scripts/*").AsConfig | sha256sum) }}
       {{- /* Webhooks read the account's annotations only when a pod is created. */}}
       {{- with ($v.serviceAccount).annotations }}
@@ -47,7 +67,8 @@ spec:
       automountServiceAccountToken: false
       # A Service named kafka would otherwise add variables that begin with KAFKA_.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add $v.restart.waitSeconds $v.restart.shutdownSeconds }}
+      # Ten years, because a drain takes as long as it takes. scripts/pre-stop limits a restart.
+      terminationGracePeriodSeconds: 315360000
       securityContext:
         runAsNonRoot: true
         seccompProfile: {type: RuntimeDefault}
@@ -115,7 +136,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- with include "rookery.clusterId" $ }}
+            - name: CHART_REVISION
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['controller-revision-hash']"}}
+            {{- with $v.clusterId }}
             - {name: CLUSTER_ID, value: {{ quote . }}}
             {{- end }}
             - {name: ROOKERY_PROFILE, value: /tmp/admin.properties}
@@ -125,8 +148,14 @@ spec:
             - {name: CHART_VOTERS, value: {{ quote $v.controllers.replicas }}}
             - {name: CHART_VOTERS_IN_SET, value: {{ quote $voters }}}
             - {name: CHART_WAIT_SECONDS, value: {{ quote $v.restart.waitSeconds }}}
-            {{- if $v.auth.enabled }}
-            {{- $superUsers := "" }}
+            - {name: CHART_SHUTDOWN_SECONDS, value: {{ quote $v.restart.shutdownSeconds }}}
+            - {name: CHART_NAMESPACE, value: {{ quote $.Release.Namespace }}}
+            - {name: CHART_MODE, value: {{ $v.mode }}}
+            - {name: CHART_CERTIFICATES, value: {{ $security.certificates }}}
+            - {name: CHART_SECURING_STEP, value: {{ quote $step }}}
+            {{- if $security.auth }}
+            {{- /* Until the plaintext listeners are closed, their clients keep all rights. */}}
+            {{- $superUsers := print ";User:rookery-admin" (has $step (list 1 2) | ternary ";User:ANONYMOUS" "") }}
             {{- range $v.auth.superUsers }}{{ $superUsers = printf "%s;User:%s" $superUsers . }}{{ end }}
             - {name: CHART_SUPER_USERS, value: {{ $superUsers | replace "$" "$$" | quote }}}
             {{- end }}
@@ -138,22 +167,25 @@ spec:
               {{- else }}
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
               {{- end }}
-            - name: CHART_EXTERNAL_PORT
-              value: {{ $nodePort | ternary $v.external.firstNodePort $v.external.port | quote }}
+            {{- range $sets }}
+            - {name: CHART_EXTERNAL{{ with .suffix }}_{{ . }}{{ end }}_PORT, value: {{ quote .externalPort }}}
+            {{- end }}
             - {name: CHART_EXTERNAL_PORT_STEP, value: {{ $nodePort | ternary 1 0 | quote }}}
             {{- end }}
             {{- include "rookery.configEnv" $config | trim | nindent 12 }}
             {{- with $v.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
+            {{- range $sets }}
             {{- if $broker }}
-            - {name: client, containerPort: 9092}
-            - {name: internal, containerPort: 9094}
+            - {name: client{{ lower .suffix }}, containerPort: {{ .port }}}
+            - {name: internal{{ lower .suffix }}, containerPort: {{ add .port 2 }}}
             {{- end }}
             {{- if $external }}
-            - {name: external, containerPort: 9095}
+            - {name: external{{ lower .suffix }}, containerPort: {{ add .port 3 }}}
             {{- end }}
             {{- if $voters }}
-            - {name: controller, containerPort: 9093}
+            - {name: controller{{ lower .suffix }}, containerPort: {{ add .port 1 }}}
+            {{- end }}
             {{- end }}
             - {name: http, containerPort: 9644}
           # The other probes begin when this one has succeeded, so a long log recovery is not taken for a hang.
@@ -162,6 +194,7 @@ spec:
             periodSeconds: 3
             timeoutSeconds: 25
             failureThreshold: {{ div $v.restart.startupSeconds 3 }}
+            terminationGracePeriodSeconds: {{ $restartSeconds }}
           readinessProbe:
             httpGet: {path: /health/ready, port: http}
             periodSeconds: 3
@@ -173,6 +206,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
+            terminationGracePeriodSeconds: {{ $restartSeconds }}
           lifecycle:
             preStop:
               exec: {command: [bash, /chart/pre-stop]}
@@ -183,7 +217,8 @@ spec:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: chart, mountPath: /chart, readOnly: true}
             - {name: tmp, mountPath: /tmp}
-            {{- if $v.tls.enabled }}
+            - {name: api, mountPath: /chart-api, readOnly: true}
+            {{- if $mountsTls }}
             - {name: tls, mountPath: /chart-tls, readOnly: true}
             {{- end }}
             {{- if $users }}
@@ -196,10 +231,10 @@ spec:
         # In memory, because it holds a copy of the private key.
         - name: tmp
           emptyDir: {medium: Memory, sizeLimit: 64Mi}
-        {{- if $v.tls.enabled }}
+        {{- if $mountsTls }}
         - name: tls
           secret:
-            secretName: {{ quote $v.tls.secretName }}
+            secretName: {{ $v.tls.secretName | default (print $name "-tls") | quote }}
             defaultMode: 288 # 0440
             items:
               - {key: tls.crt, path: tls.crt}
@@ -210,13 +245,12 @@ spec:
         - name: users
           secret: {secretName: {{ quote $v.auth.secretName }}, defaultMode: 288}
         {{- end }}
-        {{- if $rack }}
         - name: api
           projected:
             sources:
-              - serviceAccountToken: {path: token, expirationSeconds: 600}
+              # A week, because the kubelet may not renew the token of a terminating pod.
+              - serviceAccountToken: {path: token, expirationSeconds: 604800}
               - configMap: {name: kube-root-ca.crt}
-        {{- end }}
         {{- with $v.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - apiVersion: v1
