@@ -7,10 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster import ROOKERY
 from command import background, rookery, tool
 from examples import sections
-from node import Node
 from waiting import until
 
 NOTHING = "Nothing to change.\n"
@@ -112,7 +110,7 @@ def test_topics(start_node, check):
           - <<: *usual
             name: a
             config: {retention.ms: 6.048e+08, cleanup.policy: [delete, compact], min.cleanable.dirty.ratio: .50, preallocate: False}
-          - {<<: *usual, name: b, partitions: 3}
+          - {<<: *usual, name: b, partitions: 3.0}
         """
     check.says("two topics", apply(first), 0, "create topic a: 2 partitions, 1 replica, retention.ms=604800000", "topic b: 3 partitions")
     check.equal("values in another spelling are no change", apply(first).out, NOTHING)
@@ -229,10 +227,11 @@ def test_bad_files(port, check):
             ("topics:\n- name: a b", "line 2: Topic name is invalid"),
             ("topics:\n- partitions: 1", "line 2: the field name is missing"),
             ("topics:\n- name: a\n  partitions: 1.000", "line 3: partitions must be a whole number"),
-            ("topics:\n- name: a\n  config:\n    retention.ms:", "line 4: retention.ms must be one line of text"),
+            ("topics:\n- name: a\n  config:\n    retention.ms:", "line 4: retention.ms has no value"),
             ("topics:\n- name: ${TOPIC}", "line 2: the topic's name contains a placeholder"),
             ("topics:\n- name: {{ .Values.name }}", "line 2: a key must be text; if this is a template"),
             ("topics:\n\t- name: a", "indent with spaces"),
+            ("topics:\n- name:\u00a0a\n  partitions: 1", "no-break space"), ("```yaml\ntopics: []\n```", "Markdown fence"),
             ("topics: {name: a}", "line 1: topics must be a list"),
             ("users:\n- name: \u201ca\u201d", "line 2: the user's name contains a typographic quote"),
             ("users:\n- name: a\n  quotas: {request_percentage: 0}", "line 3: request_percentage must be a number above 0"),
@@ -258,13 +257,22 @@ def test_files_as_people_save_them(start_node, check):
     check.equal("a byte-order mark and CR LF", topics(node), ["utf-16", "utf-8-sig"])
 
 
-def test_several_runs_wait_for_the_cluster(scratch, port, check):
-    node = Node(ROOKERY, scratch, port)
-    assert node.format()[0] == 0
-    names = [f"t{i:03}" for i in range(100)]
+def test_several_runs_wait_for_the_cluster(local_cluster, check):
+    def all_say(text):
+        return until(lambda: all(text in Path(f"run{i}").read_text() for i in range(3)), 120)
+
+    cluster = local_cluster()
+    cluster.format()
+    *first, last = cluster.members
+    address = first[0].addr + f":{cluster.first_port}"
+    names = [f"t{i:02}" for i in range(30)]
     write("t.json", json.dumps({"topics": [{"name": name, "partitions": 1, "config": {"segment.ms": 60000}} for name in names]}))
-    runs = [background(f"run{i}", f"apply -f t.json --timeout 300 -b {node.bootstrap()}") for i in range(3)]
-    check("they say that they wait", until(lambda: all("Waiting for the cluster" in Path(f"run{i}").read_text() for i in range(3)), 120))
-    assert node.start()
+    runs = [background(f"run{i}", f"apply -f t.json --timeout 300 -b {address}") for i in range(3)]
+    check("they wait for a connection", all_say("Waiting for the cluster: cannot connect"))
+    for member in first:
+        member.start()
+    check("a run waits for the third broker", until(lambda: rookery(f"apply -f t.json --timeout 1 -b {address}").has(1, "which is 2, although there are 3"), 120))
+    last.start()
     check.equal("all succeed", [run.wait(300) for run in runs], [0, 0, 0])
-    check.equal("the topics exist", topics(node), names)
+    described = json.loads(rookery(f"topics --describe --json -b {address}").require().out)["topics"]
+    check.equal("each topic has three replicas", {t["topic"]: len(t["partitions"][0]["replicas"]) for t in described}, dict.fromkeys(names, 3))

@@ -210,10 +210,33 @@ handle(struct parse *p, const yaml_event_t *e)
 	}
 }
 
+/* What is probably wrong, judged by the line with the error and the lines before it. */
+static const char *
+hint_for(struct rk_str before, struct rk_str line)
+{
+	static const struct {
+		const char *mark, *hint;
+		bool anywhere; /* libyaml notices it only later */
+	} hints[] = {
+	    {"{{", "; if this is a template with {{ }}, render it first", false},
+	    {"```", "; remove the Markdown fence", false},
+	    {"\t", "; indent with spaces, not tabs", false},
+	    {"*", "; a * needs quotes", false},
+	    {"\u00a0", "; the file has a no-break space, which YAML does not count as a space", true},
+	    {"// ", "; a comment begins with #, not with //", true},
+	};
+
+	for (size_t i = 0; i < rk_countof(hints); i++)
+		if (rk_str_contains(line, rk_str_of(hints[i].mark))
+		    || (hints[i].anywhere && rk_str_contains(before, rk_str_of(hints[i].mark))))
+			return hints[i].hint;
+	return "";
+}
+
 static bool
 syntax_error(struct parse *p, const yaml_parser_t *y, const char *text, size_t len)
 {
-	const char *line = text, *next, *hint = "";
+	const char *line = text, *next;
 
 	p->r->at.line = 1;
 	while ((next = memchr(line, '\n', len - (size_t)(line - text))) != NULL
@@ -222,14 +245,9 @@ syntax_error(struct parse *p, const yaml_parser_t *y, const char *text, size_t l
 		line = next + 1;
 		p->r->at.line++;
 	}
-	struct rk_str content = {line, (int32_t)((next != NULL ? next : text + len) - line)};
-	if (rk_str_contains(content, rk_lit("{{")))
-		hint = "; if this is a template with {{ }}, render it first";
-	else if (rk_str_contains(content, rk_lit("\t")))
-		hint = "; indent with spaces, not tabs";
-	else if (rk_str_contains(content, rk_lit("*")))
-		hint = "; a * needs quotes";
-	const char *context = y->context == NULL ? ""
+	const char *hint = hint_for((struct rk_str){text, (int32_t)(line - text)},
+	    (struct rk_str){line, (int32_t)((next != NULL ? next : text + len) - line)});
+	const char *context = y->context == NULL || y->context_mark.line == y->problem_mark.line ? ""
 	    : rk_arena_print(&p->scratch, " %s that begins in line %zu", y->context, y->context_mark.line + 1).at;
 	return fail(p, rk_arena_print(p->r->arena, "invalid YAML or JSON: %s%s%s",
 	    y->problem != NULL ? y->problem : "out of memory", context, hint).at);

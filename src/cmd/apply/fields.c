@@ -86,7 +86,9 @@ cmd_apply_text(struct cmd_apply_input *in, const struct cmd_yaml *v, const char 
 	bool good = v->kind == CMD_YAML_SCALAR && v->text[0] != '\0' && strlen(v->text) <= CMD_APPLY_TEXT_MAX;
 	for (const char *p = v->text; good && *p != '\0'; p++)
 		good = (unsigned char)*p >= ' ' && *p != 0x7f;
-	if (!good)
+	if (v->kind == CMD_YAML_NULL)
+		cmd_apply_error(in, v->at, "%.100s has no value", what);
+	else if (!good)
 		cmd_apply_error(in, v->at, "%.100s must be one line of text, of 1 to %d bytes", what, CMD_APPLY_TEXT_MAX);
 	else if (has_typography(v->text))
 		good = cmd_apply_error(in, v->at, "%.100s contains a typographic quote or an invisible space; retype it", what);
@@ -127,8 +129,9 @@ whole_number(struct rk_arena *a, const char *text)
 	digits[len] = '\0';
 	if (!rk_str_int(rk_str_of(digits), &n)) {
 		double real = strtod(digits, &end);
-		if (strpbrk(digits, "eE") == NULL || end == digits || *end != '\0' || real != floor(real) || fabs(real) > 0x1p53)
-			return text; /* without an exponent, 1.000 could mean one or a thousand */
+		bool plain = strpbrk(digits, "eE") != NULL || rk_str_has_suffix(rk_str_of(digits), rk_lit(".0"));
+		if (!plain || end == digits || *end != '\0' || real != floor(real) || fabs(real) > 0x1p53)
+			return text; /* 1.000 could mean one or a thousand */
 		n = (int64_t)real;
 	}
 	return rk_arena_print(a, "%" PRId64, n).at;

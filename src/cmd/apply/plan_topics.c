@@ -1,4 +1,6 @@
 /* plan_topics.c - compares the declared topics with the cluster's. */
+#include "protocol/gen/describe_cluster.h"
+#include "protocol/gen/describe_quorum.h"
 #include "src/cmd/apply/plan.h"
 #include "src/cmd/client/admin.h"
 #include "src/config/config.h"
@@ -7,7 +9,7 @@ typedef struct kp_metadata_res_topics topic_state;
 typedef struct kp_describe_configs_res_results config_list;
 typedef struct kp_describe_configs_res_results_configs config_state;
 
-enum { DESCRIBE_PAGE = 1000, DEFAULT_PARTITIONS_GUESS = 64 };
+enum { DESCRIBE_PAGE = 1000, DEFAULT_PARTITIONS_GUESS = 64, DEFAULT_REPLICAS_MAX = 3 };
 
 void
 cmd_apply_add_setting(struct cmd_apply *s, struct cmd_apply_change *c, struct cmd_apply_setting setting,
@@ -226,6 +228,24 @@ plan_creation(struct cmd_apply *s, const struct cmd_apply_topic *t)
 	    .settings = t->configs, .records = (int32_t)rk_min(records, INT32_MAX)});
 }
 
+/* The default replication factor depends on the brokers that have registered, so a topic that is created while a new
+ * cluster forms would keep too few replicas. The voters are the only sign of the size that the cluster will have. */
+static bool
+await_brokers(struct cmd_apply *s, const struct cmd_apply_topic *t)
+{
+	struct kp_describe_quorum_res quorum;
+	struct kp_describe_cluster_res cluster;
+
+	if (!cmd_view_quorum(&s->client, &quorum) || !cmd_client_describe(&s->client, true, &cluster))
+		return s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED || s->client.err == RK_UNSUPPORTED_VERSION;
+	int32_t voters = quorum.topics.at[0].partitions.at[0].current_voters.len;
+	if (cluster.brokers.len < rk_min(voters, DEFAULT_REPLICAS_MAX))
+		s->obstacle = rk_arena_print(&s->client.arena, "%s%s: the default replication factor depends on the number of "
+		    "brokers, which is %d, although there are %d controllers. If no more brokers will start, set replicas",
+		    cmd_apply_where(&s->client.arena, t->at), t->name, cluster.brokers.len, voters).at;
+	return true;
+}
+
 struct moves {
 	struct cmd_move *at;
 	uint32_t count;
@@ -307,6 +327,7 @@ cmd_apply_plan_topics(struct cmd_apply *s)
 	struct cmd_metadata_query query = {.count = -1, .operations = s->prune[CMD_PRUNE_TOPICS]};
 	struct kp_metadata_res res;
 	struct moves moves = {0};
+	const struct cmd_apply_topic *uses_default = NULL;
 
 	if (s->in.topics == 0)
 		return true;
@@ -329,6 +350,7 @@ cmd_apply_plan_topics(struct cmd_apply *s)
 			continue;
 		if (e == NULL) {
 			plan_creation(s, t);
+			uses_default = uses_default == NULL && t->replicas < 0 ? t : uses_default;
 			continue;
 		}
 		const topic_state *now = &res.topics.at[e->value];
@@ -338,5 +360,5 @@ cmd_apply_plan_topics(struct cmd_apply *s)
 		names[existing.count] = now->name;
 		rk_set_add(&existing, now->name, 0)->value = i;
 	}
-	return plan_configs(s, names, &existing);
+	return plan_configs(s, names, &existing) && (uses_default == NULL || await_brokers(s, uses_default));
 }
