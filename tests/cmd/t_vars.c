@@ -275,6 +275,23 @@ START_TEST(a_lost_quorum_variable_makes_no_standalone_node)
 	ck_assert(!READ(roles, "KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVER=a:1"));
 	ck_assert(!READ(roles, "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND=echo 1@a:1"));
 	ck_assert_ptr_nonnull(strstr(said, "VOTERS_COMMAND is not supported"));
+
+	static char *const ignored[] = {"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND=echo a:1", "NODE_ROLE=broker",
+	    "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS_FILE=/a", "KAFKA_KRAFT_QUORUM_VOTERS=1@a:1", "BROKER_ID_COMMAND=hostname",
+	    "CONTROLLER_QUORUM_VOTERS=1@a:1", "controller.quorum.voters=1@a:1", "KAFKA_CFG_INITIAL_CONTROLLERS=1@a:1:b"};
+	static char *const harmless[] = {"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND=", "AWS_ROLE_ARN=a", "VOTERS_PORT=1",
+	    "KAFKA_CONTROLLER_QUORUM_FETCH_TIMEOUT_MS=5", "KAFKA_CFG_CONTROLLER_QUORUM_FECTH_TIMEOUT_MS=5",
+	    "KAFKA_CONTROLLER_QUORUM_SERVICE_HOST=a", "KAFKA_CREATE_TOPICS=a"};
+	for (uint32_t i = 0; i < rk_countof(ignored); i++) {
+		ck_assert_msg(!READ(roles, ignored[i]) && !READ(ignored[i]), "%s", ignored[i]);
+		ck_assert_ptr_nonnull(strstr(said, "could become a separate cluster"));
+	}
+	for (uint32_t i = 0; i < rk_countof(harmless); i++)
+		ck_assert_msg(READ(roles, harmless[i]) && READ(harmless[i]), "%s", harmless[i]);
+	ck_assert(READ(roles, "KAFKA_INITIAL_CONTROLLERS=1@a:1:b"));
+	ck_assert(!READ("KAFKA_INITIAL_CONTROLLERS=1@a:1:b"));
+	ck_assert(READ(roles, "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1", "NODE_ROLE=broker"));
+	ck_assert(!READ(roles, "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1", "KAFKA_NODE_ID_COMMAND=hostname"));
 }
 END_TEST
 

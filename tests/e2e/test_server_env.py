@@ -1,6 +1,7 @@
 """rookery server --env, as the container image starts it. It formats once, and names a mistake before it writes anything."""
 import re
 import shutil
+import socket
 from pathlib import Path
 
 import pytest
@@ -126,3 +127,30 @@ def test_dynamic_quorum(server, scratch, port, check):
     check.equal("ROOKERY_FORMAT begins a dynamic quorum",
                 count(f"dynamic metadata voter directory {scratch}/a with metadata.version 4.1", LOG.read_text()), 1)
     check.says("which serves", tool(server, "topics --list"), 0)
+
+
+def single_node(name, port, **variables):
+    """Starts a node without roles, and returns its output once it is ready or has ended."""
+    log = Path(name + ".log")
+    process = background(log, "server --env", env={"KAFKA_LOG_DIRS": str(Path(name).absolute()),
+                                                   "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://localhost:{port}", **variables})
+    assert until(lambda: "(kafka.server.KafkaServer)" in log.read_text() or process.poll() is not None, 120), log.read_text()
+    return log.read_text()
+
+
+def test_single_node(namespace, scratch, check):
+    output = single_node("a", 19092, KAFKA_LOG4J_ROOT_LOGLEVEL="ERROR", KAFKA_ZOOKEEPER_CONNECT="localhost:2181")
+    for line in "Transitioning from RECOVERY to RUNNING", "Kafka Server started", r"\[KafkaServer id=1\] started":
+        check.equal(f"a quiet log has {line} once", count(line, output), 1)
+    for port in 19092, 9092:
+        check.says(f"port {port} leads to the advertised address", rookery(f"broker-api-versions -b localhost:{port}"), 0, "localhost:19092")
+    check.matches("a second broker with that ZooKeeper is refused", single_node("b", 9093, KAFKA_ZOOKEEPER_CONNECT="localhost:2181"),
+                  "ERROR another broker on this host")
+    for variables in {"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND": "echo a:1"}, {"ZOOKEEPER_CONNECT": "localhost:2182", "BROKER_ID": "2"}:
+        check.matches(f"{variables} is refused", single_node("b", 9093, **variables), "ERROR .*a separate cluster")
+    check("and nothing is formatted", not Path("b").exists())
+
+
+def test_usual_port_is_taken(namespace, scratch, check):
+    with socket.create_server(("", 9092)):
+        check.matches("the node starts without it", single_node("a", 19092), "Kafka Server started")

@@ -127,6 +127,7 @@ started(void *arg, struct host_world *w)
 	struct cmd_server *s = arg;
 	const struct conf *c = s->conf;
 
+	s->host = w;
 	for (uint32_t i = 0; i < c->listener_count; i++) {
 		const struct conf_listener *l = &c->listener[i];
 		char advertised[300] = "";

@@ -17,6 +17,7 @@ struct cmd_server {
 	struct rk_arena arena;
 	struct conf *conf;
 	struct cmd_vars vars; /* --env; else empty */
+	struct host_world *host; /* once the listeners are open */
 	char cluster_id[64]; /* as the directories say; "" before cmd_server_check */
 	char dev_dir[1024];  /* --dev: what goes at the end; "" when there is none */
 };
@@ -58,8 +59,8 @@ void cmd_server_secure(struct cmd_server *, const struct host_secure *);
 
 /* --env: the variables become overrides, and a mounted file the path. False: said. */
 bool cmd_server_env(struct cmd_server *);
-/* Prints the line that users of Kafka's image wait for. */
-void cmd_server_env_ready(void *unused);
+/* For a ready broker: opens the image's usual port if that applies, and prints the lines that programs wait for. */
+void cmd_server_env_ready(const struct cmd_server *);
 /* Whether all its directories are empty or missing. */
 bool cmd_server_is_new(const struct cmd_server *);
 /* Formats such ones as CLUSTER_ID and ROOKERY_FORMAT say; really false: only looks whether that can be done. This and

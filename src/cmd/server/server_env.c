@@ -6,11 +6,12 @@
 #include "src/cmd/conf.h"
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/server_volume.h"
-#include "src/host/host.h"
+#include "src/host/listeners.h"
 
 #define MOUNTED "/mnt/shared/config/server.properties"
 /* What Kafka's image takes without CLUSTER_ID: nodes of which none is told one must agree, with Kafka's too. */
 #define CLUSTER "5L6g3nShT-eMCtK--X86sw"
+enum { USUAL_PORT = 9092 };
 
 static const char *
 either(const char *value, const char *otherwise)
@@ -99,12 +100,37 @@ cmd_server_env(struct cmd_server *s)
 	return true;
 }
 
-/* Testcontainers waits for these words of Kafka's log. They bypass the log, so that no log level hides them. */
-void
-cmd_server_env_ready(void *unused)
+/* The advertised port of a single node is the published one, which may lead to the same port of the container or to
+ * the image's own. With the host's network, another program may have that one. */
+static void
+listen_on_usual_port(const struct cmd_server *s)
 {
-	(void)unused;
-	puts("The broker is ready for clients (Transitioning from RECOVERY to RUNNING).");
+	const struct cmd_setting *listeners = cmd_vars_find(&s->vars, "listeners");
+	const struct cmd_setting *advertised = cmd_vars_find(&s->vars, "advertised.listeners");
+	const struct conf *c = s->conf;
+	char why[HOST_LISTENER_WHY];
+
+	if (!s->vars.alone || advertised == NULL || listeners->variable != advertised->variable
+	    || strchr(advertised->value, ',') != NULL || strcmp(conf_text(c, "listeners"), listeners->value) != 0
+	    || c->listener[0].port == USUAL_PORT)
+		return;
+	struct host_listen at = s->host->opt.listen[0];
+	at.port = USUAL_PORT;
+	if (host_listen_add(s->host, &at, why, sizeof why))
+		rk_say(RK_INFO, "Listener %s also accepts connections on port %d.", c->listener[0].name, USUAL_PORT);
+	else
+		rk_say(RK_INFO, "Listener %s does not also use port %d: %s", c->listener[0].name, USUAL_PORT, why);
+}
+
+/* Testcontainers and health checks wait for these words of Kafka's log, in KRaft mode or with ZooKeeper. They bypass
+ * the log, so that no log level hides them. */
+void
+cmd_server_env_ready(const struct cmd_server *s)
+{
+	listen_on_usual_port(s);
+	printf("The broker is ready for clients (Transitioning from RECOVERY to RUNNING).\n"
+	    "[KafkaRaftServer nodeId=%d] Kafka Server started (kafka.server.KafkaRaftServer)\n"
+	    "[KafkaServer id=%d] started (kafka.server.KafkaServer)\n", s->conf->node_id, s->conf->node_id);
 	fflush(stdout);
 }
 

@@ -12,16 +12,22 @@ enum {
 	OURS = 48 + 5 * CONF_LISTENERS /* settings that are added here and in server_bitnami.c */
 };
 
-/* Variables that are no settings: the JVM's and log4j's, and what Kubernetes tells of a service kafka. */
-static const char not_settings[] =
-    "KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*"
-    "|(.*_)?SERVICE_(HOST|PORT.*)|(.*_)?PORT(_[0-9]+_.*)?)";
+/* What Kubernetes tells of a service. */
+#define SERVICE_LINK "(.*_)?(SERVICE_(HOST|PORT.*)|PORT(_[0-9]+_.*)?)"
+
+/* Variables that are no settings: the JVM's and log4j's, and those of a service kafka. */
+static const char not_settings[] = "KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*|" SERVICE_LINK ")";
 
 /* Variables of Bitnami's image that are not the name of a config. */
 static const char bitnami_own[] =
     "KAFKA_(ENABLE_KRAFT|(KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|CLIENT_LISTENER_NAME"
     "|TLS_(TYPE|TRUSTSTORE_FILE|(.*_)?CLIENT_AUTH)"
     "|(CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|CERTIFICATE_PASSWORD)(_FILE)?)";
+
+/* Names, as keys, that give a node its place in a cluster of several. */
+static const char membership[] =
+    "(.*[._-])?(controller.quorum|quorum.(voter|bootstrap)|voters|initial.controllers|(process|node).role"
+    "|(node|broker).id.(command|file)).*";
 
 /* The keys that Bitnami's image also accepts without CFG_, between spaces. */
 static const char bitnami_aliases[] =
@@ -659,9 +665,48 @@ has_quorum(const struct cmd_vars *e)
 	    || said(e, NULL, "controller.quorum.bootstrap.servers") != NULL;
 }
 
+/* Whether the variable has an effect, or has been reported as the misspelling of a config. */
+static bool
+is_understood(const struct cmd_vars *e, const char *name, const char *key)
+{
+	if (strncmp(name, PREFIX, sizeof PREFIX - 1) != 0)
+		return false;
+	if (strcmp(name, "KAFKA_INITIAL_CONTROLLERS") == 0)
+		return e->bitnami && !e->alone;
+	return setting_in(e->arena, key + (has_bitnami_prefix(name) ? sizeof BITNAMI_PREFIX : sizeof PREFIX) - 1) != NULL;
+}
+
+/* A default must not take the place of an ignored variable: every node would become a cluster of its own, or get the
+ * same ID. Commands count even beside a quorum, because they replace other variables in Bitnami's image. */
+static void
+refuse_ignored_membership(struct cmd_vars *e)
+{
+	const char *prefix = e->bitnami ? BITNAMI_PREFIX : PREFIX;
+	char why[100];
+	struct cmd_regex *names = cmd_regex_new(membership, why, sizeof why);
+	struct cmd_regex *links = cmd_regex_new(SERVICE_LINK, why, sizeof why);
+
+	rk_assert(names != NULL && links != NULL);
+	for (char *const *v = e->all; *v != NULL && e->errors <= CMD_VARS_MAX; v++) {
+		const char *is = strchr(*v, '=');
+		if (is == NULL || is[1] == 0 || is - *v > RK_TEXT_NEAR)
+			continue;
+		const char *name = rk_arena_str(e->arena, (struct rk_str){*v, (int32_t)(is - *v)}).at;
+		const char *key = key_of(e->arena, name);
+		if (cmd_regex_is(names, rk_str_of(key)) && !cmd_regex_is(links, rk_str_of(name))
+		    && !is_understood(e, name, key) && (!has_quorum(e) || strstr(key, ".command") != NULL))
+			WRONG(e, "%s is not supported, and without it this node could become a separate cluster. Replace it with "
+			    "%sNODE_ID, %sPROCESS_ROLES and %sCONTROLLER_QUORUM_VOTERS, or remove it for a single node", name,
+			    prefix, prefix, prefix);
+	}
+	cmd_regex_free(names);
+	cmd_regex_free(links);
+}
+
 static void
 add_defaults(struct cmd_vars *e)
 {
+	refuse_ignored_membership(e);
 	cmd_vars_default(e, NULL, "node.id", cmd_vars_value(e, "broker.id", "1")); /* node.id's former name */
 	for (uint32_t i = 0; i < rk_countof(defaults); i++)
 		cmd_vars_default(e, NULL, defaults[i][0], defaults[i][1]);
@@ -733,11 +778,6 @@ fill_in_alone(struct cmd_vars *e)
 static void
 fill_in_bitnami(struct cmd_vars *e)
 {
-	static const char *const computed[] = {"NODE_ID", "CONTROLLER_QUORUM_VOTERS"};
-
-	for (uint32_t i = 0; i < rk_countof(computed); i++)
-		if (cmd_vars_variable(e, rk_arena_print(e->arena, PREFIX "%s_COMMAND", computed[i]).at) != NULL)
-			WRONG(e, PREFIX "%s_COMMAND is not supported: replace it with " BITNAMI_PREFIX "%s", computed[i], computed[i]);
 	add_defaults(e);
 	const char *roles = said(e, NULL, "process.roles");
 	if (strstr(roles, "controller") == NULL)

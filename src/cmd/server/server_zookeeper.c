@@ -3,13 +3,14 @@
  * With such variables, a container becomes a single-node cluster, which is right only for a sole broker. So of the new
  * nodes with one ZooKeeper address, at most one may start. IDs are unique, so that is the one with the ID 1. A sole
  * broker often has the ID 0 or none, and then the very variables of one of several. It starts only if a UDP broadcast
- * would reach the others, and finds none. A node with data always starts. ZooKeeper itself is never contacted. */
+ * would reach the others, and finds none. A ZooKeeper on loopback is shared only within a network namespace, where an
+ * abstract socket serves as a lock. A node with data always starts. ZooKeeper itself is never contacted. */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
-#include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/random.h>
+#include <sys/un.h>
 #include "src/cmd/server/server.h"
 #include "src/host/world.h"
 
@@ -28,7 +29,6 @@ struct message {
 static struct {
 	int fd;
 	struct message own;
-	bool loopback_only; /* a ZooKeeper on localhost is not that of other containers */
 } beacon;
 
 /* The value is "host:port,host:port/chroot". The order of the servers does not matter. */
@@ -93,13 +93,24 @@ broadcast_reaches_all(struct cmd_server *s, const char *address)
 	return near;
 }
 
+/* The process holds the lock until it exits. */
+static bool
+lock_address(const char *address)
+{
+	struct sockaddr_un name = {.sun_family = AF_UNIX};
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "rookery-zookeeper-%llx",
+	    (unsigned long long)hash_of_address(address));
+	return fd >= 0 && bind(fd, (struct sockaddr *)&name, sizeof name) == 0;
+}
+
 static bool
 open_beacon(const char *address)
 {
 	struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(PORT)};
 
 	beacon.own.cluster = hash_of_address(address);
-	beacon.loopback_only = is_loopback(address);
 	beacon.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	return beacon.fd >= 0 && getrandom(&beacon.own.sender, sizeof beacon.own.sender, 0) > 0
 	    && setsockopt(beacon.fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0
@@ -117,8 +128,7 @@ broadcast(bool is_query)
 	if (getifaddrs(&all) != 0)
 		return;
 	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
-		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET
-		    || (beacon.loopback_only && !(i->ifa_flags & IFF_LOOPBACK)))
+		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET)
 			continue;
 		struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(PORT),
 		    .sin_addr.s_addr = ip_of(i->ifa_addr) | ~ip_of(i->ifa_netmask)};
@@ -171,13 +181,16 @@ static const char *const numbers[] = {"BROKER_ID", "NODE_ID", "OFFSETS_TOPIC_REP
     "DEFAULT_REPLICATION_FACTOR"};
 enum { ID_NUMBERS = 2 };
 
-/* The variable of one of the first count numbers that is above the limit, or NULL. KAFKA_CFG_ counts even without
- * Bitnami's rules. */
+/* The names in Bitnami's and Debezium's images count even where they set nothing. */
+static const char *const prefixes[] = {"KAFKA_", "KAFKA_CFG_", ""};
+enum { PREFIXES = rk_countof(prefixes) };
+
+/* The variable of one of the first count numbers that is above the limit, or NULL. */
 static const char *
 variable_above(struct cmd_server *s, uint32_t count, long limit)
 {
-	for (uint32_t i = 0; i < 2 * count; i++) {
-		const char *name = rk_arena_print(&s->arena, "KAFKA_%s%s", i % 2 ? "CFG_" : "", numbers[i / 2]).at;
+	for (uint32_t i = 0; i < PREFIXES * count; i++) {
+		const char *name = rk_arena_print(&s->arena, "%s%s", prefixes[i % PREFIXES], numbers[i / PREFIXES]).at;
 		const char *value = getenv(name);
 		if (value != NULL && strtol(value, NULL, 10) > limit)
 			return name;
@@ -189,13 +202,16 @@ bool
 cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 {
 	const struct cmd_setting *address = cmd_vars_find(&s->vars, "zookeeper.connect");
-	struct cmd_setting prefixed = {.variable = "KAFKA_CFG_ZOOKEEPER_CONNECT"};
+	struct cmd_setting other_name;
 	const char *several = variable_above(s, rk_countof(numbers), 1);
 	struct sockaddr_in other;
 	pthread_t thread;
 
-	if (address == NULL && (prefixed.value = getenv(prefixed.variable)) != NULL)
-		address = &prefixed;
+	for (uint32_t i = 0; i < PREFIXES && address == NULL; i++) {
+		other_name.variable = rk_arena_print(&s->arena, "%sZOOKEEPER_CONNECT", prefixes[i]).at;
+		if ((other_name.value = getenv(other_name.variable)) != NULL)
+			address = &other_name;
+	}
 	if (!s->vars.alone || address == NULL || *address->value == 0)
 		return true;
 	if (several != NULL) {
@@ -211,6 +227,13 @@ cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 	}
 	if (test)
 		return true;
+	if (is_loopback(address->value)) {
+		if (lock_address(address->value) || !is_new)
+			return true;
+		rk_say(RK_ERROR, "another broker on this host has %s=%s too (%s). " ADVICE, address->variable, address->value,
+		    strerror(errno));
+		return false;
+	}
 	if (!open_beacon(address->value)) {
 		rk_say(is_new ? RK_ERROR : RK_WARN, "cannot use UDP port %d to look for other brokers with the same %s: %s. " ADVICE,
 		    PORT, address->variable, strerror(errno));
