@@ -26,6 +26,8 @@ SUITES = [
     ("cluster", "(Restart|Prepare a new|Add a|Retire|Grow|Convert) .*", "compat/test_manual.py"),
     ("cluster", r"Prepare the machines|\d\. .*", "compat/test_guides.py"),
     ("connect", ".*", "interop/connect/test_manual.py"),
+    ("install", "Testcontainers", "interop/containers/test_modules.py"),
+    ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),
     ("quickstart", ".*", "compat/test_guides.py"),
     ("troubleshooting", "A client connects and then times out", "compat/test_guides.py"),
     ("troubleshooting", "Clients pause when a broker hangs", "interop/faults/test_failover.py"),
@@ -46,11 +48,9 @@ SUITES = [
 # These need a container engine, a kubelet, systemd or other hosts. The suite takes the same steps with what stands in for them.
 STAND_INS = [
     ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/dist/test_debian.py"),
-    ("install", "Testcontainers", "interop/containers/test_testcontainers.py"),
     ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/test_kubernetes.py"),
     ("kubernetes", "Connect a client|Secure an open cluster", "interop/containers/test_chart_security.py"),
     ("kubernetes", "Scaling", "interop/containers/test_chart_scaling.py"),
-    ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),
     ("security", "Manage nodes and certificates", "interop/security/test_renewal.py"),
 ]
 # These examples are the commands of tests and benchmarks.

@@ -1,4 +1,4 @@
-"""The image with the variables, volumes and commands of bitnami/kafka and confluentinc/cp-kafka."""
+"""The image under the engine, with the variables, volumes and commands of bitnami/kafka and confluentinc/cp-kafka."""
 import itertools
 import os
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from cluster import sh
-from container import Container, Engine, Sandbox
+from command import Result, rookery
 from waiting import until
 
 DATA, LOCAL = "/var/lib/kafka/data", "--bootstrap-server localhost:9092"
@@ -24,44 +24,53 @@ BITNAMI = {
 }
 
 
-class Service(Container):
+class Service:
+    def __init__(self, name):
+        self.name = name
+
+    def state(self, field):
+        return sh("podman", "inspect", "-f", "{{.State.%s}}" % field, self.name).strip()
+
     def output(self):
-        return self.log.read_text()
+        return Result("podman", "logs", self.name).text
 
     def settled(self):
-        assert until(lambda: "ready for clients" in self.output() or not self.running(), 120), self.output()
-        return self.running()
+        assert until(lambda: "ready for clients" in self.output() or self.state("Running") == "false", 120, pause=0.3), self.output()
+        return self.state("Running") == "true"
 
     def ready(self):
         assert self.settled(), self.output()
         return self
 
     def refused(self, text):
-        return not self.settled() and self.process.wait() == 1 and text in self.output()
+        return not self.settled() and self.state("ExitCode") == "1" and text in self.output()
+
+    def run(self, *command):
+        got = Result("podman", "exec", self.name, *command)
+        return got.status, got.text
 
     def shell(self, command):
-        status, output = self.run("/bin/sh", "-ec", command)
-        assert status == 0, output
-        return output
+        return Result("podman", "exec", self.name, "/bin/sh", "-ec", command).require().text
+
+    def stop(self, seconds):
+        sh("podman", "stop", "-t", seconds, self.name)
+        return int(self.state("ExitCode"))
 
 
 @pytest.fixture
-def start(namespace, scratch):
-    """start(variables, {path: volume's name}, number of the host). DATA is a new volume unless it is listed."""
-    os.chmod(scratch, 0o755)
-    engine, numbers = Engine(scratch), itertools.count()
-    hosts = [Sandbox(engine) for _ in range(3)]
-    engine.set_hosts([(host.address, f"kafka{i}") for i, host in enumerate(hosts)])
+def start(engine, scratch):
+    """start(variables, {path: folder}, number of the host). Unless the options are replaced, the root is read-only."""
+    numbers = itertools.count()
+    sh("podman", "network", "create", "net")
 
-    def start(variables, volumes={}, host=0, user=1000, command="exec /docker-entrypoint.sh"):
-        number, mounts = next(numbers), []
-        for path, name in {DATA: f"anonymous{number}", **volumes}.items():
-            if not os.path.exists(name):
-                sh("install", "-d", "-o", user, name)
-            mounts.append((f"{scratch}/{name}", path, False))
-        log = Path(f"log{number}")
-        service = Service(hosts[host], ["sh", "-ec", command], variables, mounts, user, user, log)
-        service.log = log
+    def start(variables, volumes={}, host=0, user=1000, command=None, options=("--read-only", "--read-only-tmpfs=false")):
+        for folder in volumes.values():
+            if not os.path.exists(folder):
+                sh("install", "-d", "-o", user, folder)
+        service = Service(f"container{next(numbers)}")
+        sh("podman", "run", "-d", "--name", service.name, "--network=net", f"--network-alias=kafka{host}", f"--user={user}", "--cap-drop=all",
+           *(f"--env={name}={value}" for name, value in variables.items()), *(f"--volume={scratch}/{v}:{path}" for path, v in volumes.items()),
+           *options, "rookery", *(["sh", "-ec", command] if command else []))
         return service
     return start
 
@@ -199,22 +208,50 @@ def test_bitnami_users_and_certificates(start, check):
     check("and accepted", connects(9094, "security.protocol=SSL", "ssl.keystore.type=PEM", f"ssl.keystore.location={config}/certs/both.pem"))
 
 
+def test_ignored_quorum_variable(start, check):
+    variables = {name: value for name, value in BITNAMI.items() if "VOTERS" not in name}
+    name = "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND"
+    nodes = [start({**variables, "KAFKA_CFG_NODE_ID": i, name: "echo kafka0:9093,kafka1:9093,kafka2:9093"}, {"/bitnami": f"v{i}"}, i)
+             for i in range(3)]
+    check("no node becomes a cluster of one", all(node.refused(f"{name} is not supported") for node in nodes))
+    check.equal("nothing is formatted", [path for i in range(3) for path in files(f"v{i}")], [])
+
+
+@pytest.mark.parametrize("target", [9092, 19092])
+def test_published_port(start, check, target):
+    start({"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:19092"}, options=["-p", f"19092:{target}"]).ready()
+    rookery("console-producer -b localhost:19092 --topic t", input="hello\n").require()
+    check.equal("the record arrives", rookery("console-consumer -b localhost:19092 --topic t --from-beginning --max-messages 1").out, "hello\n")
+
+
+CONFLUENT = {name.replace("CFG_", ""): value for name, value in BITNAMI.items() if "CFG_" in name}
+FORMAT = 'kafka-storage format --ignore-formatted -t "$(kafka-storage random-uuid)" -c /etc/kafka/kafka.properties'
+
+
 def test_confluent_steps(start, check):
-    variables = {name.replace("CFG_", ""): value for name, value in BITNAMI.items() if "CFG_" in name}
-    node = start({**variables, "KAFKA_NUM_PARTITIONS": 2}, {"/etc/kafka": "etc"}, command="""
+    node = start({**CONFLUENT, "KAFKA_NUM_PARTITIONS": 2}, {"/etc/kafka": "etc"}, command=f"""
         . /etc/confluent/docker/bash-config; /etc/confluent/docker/configure; /etc/confluent/docker/ensure
-        kafka-storage format -t abcdefghijklmnopqrstuv -c /etc/kafka/kafka.properties
-        exec kafka-server-start /etc/kafka/kafka.properties""").ready()
+        {FORMAT}; exec kafka-server-start /etc/kafka/kafka.properties""").ready()
     node.shell(CREATE)
     check("the variables apply", until(lambda: node.run("kafka-get-offsets", *LOCAL.split())[1] == "t:0:0\nt:1:0\n"))
 
 
 def test_edited_confluent_steps(start, check):
-    node = start({}, {"/etc/confluent/docker": "steps"}, command="""
-        cd /etc/confluent/docker; cp /docker-entrypoint.sh run; printf '#!/bin/bash\\n:\\n' | tee ensure > bash-config
-        echo export CLUSTER_ID=abcdefghijklmnopqrstuv >> bash-config; exec "$PWD/run" """).ready()
-    check("an ignored edit is named", "bash-config are ignored: set CLUSTER_ID" in node.output())
-    check("an unchanged file is not", "ensure" not in node.output())
+    def edited(**variables):
+        return start(CONFLUENT | variables, {DATA: "v"}, options=[], command=f"""
+            echo 'export KAFKA_NUM_PARTITIONS=2' >> /etc/confluent/docker/bash-config
+            echo '{FORMAT} --add-scram "SCRAM-SHA-256=[name=ann,password=a]"' >> /etc/confluent/docker/ensure
+            exec /etc/confluent/docker/run""")
+    node = edited(CLUSTER_ID="first").ready()
+    node.shell(CREATE)
+    check.matches("CLUSTER_ID replaces the edit's ID", node.shell(f"kafka-cluster cluster-id {LOCAL}"), "first$")
+    check.matches("the edit adds its user", node.shell(f"kafka-configs {LOCAL} --describe --entity-type users"), "'ann'")
+    check("and its variable", until(lambda: node.run("kafka-get-offsets", *LOCAL.split())[1] == "t:0:0\nt:1:0\n"))
+    node.stop(60)
+    before = files("v")
+    check("a volume with another ID is refused", edited(CLUSTER_ID="second").refused("belongs to cluster first") and files("v") == before)
+    node = edited().ready()
+    check("without the variable, the edit fails, and the node has its data", "ensure failed" in node.output() and node.shell(LIST) == "t\n")
 
 
 @pytest.fixture
@@ -250,12 +287,13 @@ def test_lone_zookeeper_mode_broker(broker, start, check):
     check("a later one is refused", broker(0, "v0", "zk2:2181, zk1:2181").refused("another broker, at"))
     check("Bitnami's name counts too", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "zk1:2181,zk2:2181"}).refused("another broker, at"))
     check("and so does its ID", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "other", "KAFKA_CFG_BROKER_ID": 2}).refused("KAFKA_CFG_BROKER_ID=2"))
+    check("Debezium's names count too", start({"ZOOKEEPER_CONNECT": "other", "BROKER_ID": 2}).refused(" BROKER_ID=2"))
     check.equal("another chroot is another cluster", broker(0, "v0", "zk1:2181,zk2:2181/other", KAFKA_BROKER_ID=0).ready().stop(60), 0)
     check.equal("a node with data starts", broker(0, "v0", KAFKA_BROKER_ID=0, KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
     first.stop(60)
     check("a replacement starts, also with clients on the controller's usual port", broker(
         1, "new", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka1:9092,HOST://localhost:9093",
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT").settled())
-    check.equal("so does one without an ID beside its ZooKeeper", broker(2, "v2", "kafka0:2181").ready().stop(60), 0)
+    check.equal("so does one without an ID beside its ZooKeeper", broker(2, "v2", "kafka1:2181").ready().stop(60), 0)
     embedded = [broker(i, f"embedded{i}", "localhost:2181", KAFKA_BROKER_ID=1) for i in (0, 2)]
     check("Testcontainers can run several, each with its own ZooKeeper", all(node.settled() for node in embedded))
