@@ -16,6 +16,9 @@ enum { ST_FOLDER_NAME_MAX = 255 };
 bool st_folder_retired_path(struct st_dir *, struct rk_str head, const char *index, const char *kind,
     char path[PATH_MAX]);
 
+/* A folder was renamed, and its path has not grown. Its files that wait for their removal are looked for there. */
+void st_removals_follow(struct st_dir *, const char *from, const char *to);
+
 enum { ST_DELETIONS_AT_ONCE = 32 };
 extern uint32_t st_deletions_at_once; /* ST_DELETIONS_AT_ONCE, except in simulators, whose topics are small */
 

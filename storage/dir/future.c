@@ -73,6 +73,7 @@ st_log_promote(struct st_log *l)
 		return err;
 	}
 	rk_mem_put(tail);
+	st_removals_follow(l->dir, from, to);
 	err = rk_dir_sync(st_log_env(l), l->dir->path);
 	if (err != RK_OK)
 		st_log_break(l, "fsync of the directory failed", err);

@@ -1,5 +1,6 @@
 /* removal.c - removes deleted files and folders after their delay, and counts their bytes until then. */
 #include "storage/log/log_in.h"
+#include "storage/dir/deletion.h"
 #include "storage/integrity/aside.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
@@ -92,6 +93,22 @@ st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int
 	rk_charge_add(&w->of->charge, charged_bytes(w), 0);
 	if (is_dir && (w->of->folder == NULL || w->of->folder->due_ms <= w->due_ms))
 		w->of->folder = w;
+}
+
+void
+st_removals_follow(struct st_dir *d, const char *from, const char *to)
+{
+	size_t from_len = strlen(from), to_len = strlen(to);
+
+	rk_assert(to_len <= from_len);
+	rk_list_each(&d->waiting, m)
+	{
+		char *path = rk_of(m, struct waiting, in)->path;
+		if (strncmp(path, from, from_len) != 0 || path[from_len] != '/')
+			continue;
+		memmove(path + to_len, path + from_len, strlen(path + from_len) + 1);
+		memcpy(path, to, to_len);
+	}
 }
 
 /* A file that was not found may have moved with its folder, and then stays on the disk as long as that does. */

@@ -172,6 +172,49 @@ START_TEST(a_moved_log_recognizes_retries_of_deleted_batches)
 }
 END_TEST
 
+static int64_t
+disk_bytes(const char *root)
+{
+	char command[PATH_MAX];
+	long long bytes = -1;
+
+	snprintf(command, sizeof command, "cat %s/t-0*/*.log* | wc -c", root);
+	FILE *out = popen(command, "r");
+	ck_assert(out != NULL && fscanf(out, "%lld", &bytes) == 1);
+	pclose(out);
+	return bytes;
+}
+
+/* The controller is slow to confirm the move, and the swap renames the folder before the last files are removed. */
+START_TEST(a_future_log_deletes_what_its_source_has_deleted)
+{
+	struct core_partition *p = part("t", 0);
+	uint32_t dir;
+	struct st_log *future;
+
+	config_is("t", "retention.ms", "-1");
+	p->topic->rules.segment_bytes = 1024;
+	p->topic->rules.file_delete_delay_ms = 1000;
+	write_to(p, 20);
+	ck_assert_int_eq(move(second), RK_OK);
+	for (int i = 0; i < 10; i++) {
+		turns(5);
+		ck_assert(core_raise_start(p, p->high, CORE_DELETE_SEGMENTS));
+		write_to(p, 20);
+	}
+	turns(10);
+	ck_assert(core_moving(p, &dir, &future));
+	ck_assert_int_le(st_log_bytes(future), st_log_bytes(p->log) + 1024);
+	told(8);
+	turns(5);
+	ck_assert_int_eq(p->dir, 1);
+	ck_assert_int_gt(disk_bytes(second), st_log_bytes(p->log));
+	pass(1100);
+	turns(5);
+	ck_assert_int_eq(disk_bytes(second), st_log_bytes(p->log));
+}
+END_TEST
+
 START_TEST(moves_end_in_separate_slices)
 {
 	for (int32_t i = 0; i < 2; i++) {
@@ -1366,6 +1409,7 @@ main(void)
 	    a_deleted_log_leaves_no_recovery_point_of_zero,
 	    a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move,
 	    a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_directory,
+	    a_future_log_deletes_what_its_source_has_deleted,
 	    moves_end_in_separate_slices, a_loss_that_a_late_recovery_finds_takes_the_replica_offline};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);

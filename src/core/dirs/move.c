@@ -270,6 +270,14 @@ take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
 	return err;
 }
 
+/* Retention has deleted these segments in the source. Without this, a slow move would outgrow its partition. */
+static void
+delete_below_start(struct core_move *m)
+{
+	if (st_log_clean(m->log, st_log_start(m->log), 0) > 0)
+		core_dirs_tick(core_of(m->p));
+}
+
 static int64_t
 step_bytes(struct core_move *m)
 {
@@ -430,6 +438,8 @@ step(struct core *c, struct core_move *m)
 	enum rk_err err = core_open(p, &from);
 	if (err == RK_OK && from != NULL)
 		err = ready(m, from);
+	if (err == RK_OK && from != NULL)
+		delete_below_start(m);
 	if (err == RK_OK && from != NULL && rk_limit_reached(MOVE_SYNC_BYTES, m->since_sync / 2)) {
 		if (st_log_stable(m->log) < st_log_end(m->log))
 			return false; /* the disk is behind: its answer wakes us */
