@@ -12,6 +12,7 @@
 #include "src/core/replication/racks.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/truncation.h"
+#include "src/core/dirs/departed.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/dirs/relief.h"
 #include "src/core/replication/replica.h"
@@ -63,6 +64,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	core_scrub_init(c);
 	core_moves_init(c);
 	core_relief_init(c);
+	core_departed_init(c);
 	core_preferred_init(&c->preferred);
 	core_markers_init(c);
 	core_sessions_init(&c->sessions);
@@ -77,105 +79,19 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	return c;
 }
 
-/* Removes a partition's files: it left this node, or its topic is gone. */
-static void
-forget_log(struct core_partition *p)
-{
-	struct st_log *log;
-	enum rk_err err = core_open(p, &log);
-
-	if (core_incomplete(p)) { /* its folder may be gone */
-		st_log_abandon(log);
-		p->log = log = NULL;
-	}
-	if (err == RK_NO_SPACE || core_incomplete(p)) { /* it could not be recovered, and deleting it is what makes room */
-		(void)!st_dir_discard(core_of(p)->dir[p->dir], p->topic->name, p->index);
-		core_dirs_tick(core_of(p));
-	}
-	if (p->status.health == CORE_UNWRITABLE) /* its files cannot be removed, but a new topic may need its name */
-		(void)!st_deletion_set_aside(core_of(p)->dir[p->dir], p->topic->name, p->index);
-	if (err != RK_OK || log == NULL)
-		return;
-	st_log_watch(log, NULL, NULL);
-	p->log = NULL;
-	p->found = false;
-	if (st_log_delete(log) != RK_OK) {
-		st_log_free(log);
-		rk_say(RK_ERROR,
-		    "Failed to rename the folder of the deleted replica %s-%d in %s. Remove it manually while the node is stopped.",
-		    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]));
-	}
-	core_dirs_tick(core_of(p));
-}
-
-/* For a deleted topic. False: the log is to be deleted at once, because it is one of few or needs special care. */
-static bool
-queue_deletion(struct core_partition *p)
-{
-	struct st_dir *d = core_of(p)->dir[p->dir];
-
-	if ((p->log == NULL ? !p->found : st_log_broken(p->log)) || core_broken(p) || !st_deletion_must_queue(d))
-		return false;
-	st_deletion_queue(d, p->topic->name, p->index, p->topic->id, p->log, p->topic->rules.file_delete_delay_ms);
-	p->log = NULL;
-	p->found = false;
-	core_dirs_tick(core_of(p));
-	return true;
-}
-
-/* A replica that has not caught up since an unclean election may be the only copy of what that dropped. */
-static bool
-may_have_dropped_records(struct core_partition *p, const struct kp_partition_record *r)
-{
-	bool electable = p->leads || (p->follow != NULL && p->follow->electable);
-	struct st_log *log;
-
-	if (r->unclean_epoch <= (electable ? p->lineage->unclean_epoch : 0))
-		return false;
-	if (core_open(p, &log) != RK_OK || log == NULL)
-		return p->found;
-	return st_log_start(log) < st_log_end(log) && st_log_record_epoch(log) < r->unclean_epoch;
-}
-
-/* In a failed directory, the next start renames the folder, and first saves the records that only the journal has. */
-static void
-keep_as_stray(struct core_partition *p)
-{
-	struct st_dir *d = core_of(p)->dir[p->dir];
-	struct st_log *log = p->log;
-
-	rk_say(RK_WARN, "The replica %s-%d has left this broker, and may have records that an unclean election dropped. "
-	    "Renaming its folder in %s to end in -stray.", p->topic->name.at, p->index, st_dir_path(d));
-	p->log = NULL;
-	p->found = false;
-	if (log != NULL) {
-		st_log_watch(log, NULL, NULL);
-		if (!st_log_broken(log) && (core_incomplete(p) || st_log_unbuffer(log) == RK_NO_SPACE))
-			st_log_abandon(log); /* closing it would fail the directory */
-		else
-			(void)!st_log_close(log);
-	}
-	if (!st_dir_failed(d) && st_dir_stray(d, p->topic->name, p->index) != RK_OK)
-		rk_say(RK_WARN, "Failed to rename that folder. Move it out of the log directory while the node is stopped.");
-	core_dirs_tick(core_of(p));
-}
-
 /* r assigns the partition to other brokers; NULL: its topic is deleted. */
 static void
 drop_partition(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core *c = core_of(p);
-	bool keeps = r != NULL && may_have_dropped_records(p, r);
+	bool in_step = r != NULL && core_departed_in_step(p, r);
 
 	core_cleaner_forget(p);
 	core_move_drop(p);
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
 	for (uint32_t d = 0; d < c->dirs; d++)
 		st_inventory_remove(c->dir[d], core_replica_id(p));
-	if (keeps)
-		keep_as_stray(p);
-	else if (r != NULL || !queue_deletion(p))
-		forget_log(p);
+	core_departed_take(p, r, in_step);
 	core_cached_soon(c);
 	core_partition_free(p);
 }
@@ -200,6 +116,7 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 		p = core_partition_make(t, r->partition_id);
 		if (core_assigned_dir(c, r, &dir))
 			core_lies_in(p, dir);
+		core_departed_return(p);
 	}
 	core_told(p, r);
 	core_racks_on_partition(p, view, r);
@@ -293,16 +210,10 @@ take_topic(struct core *c, const struct meta_view *view, const struct meta_topic
 	take_mirror_state(t, view, false);
 }
 
-struct seen { /* st_dir_each's listing, kept: logs may not be opened while it runs */
+struct seen {
 	struct core *core;
 	uint8_t dir;
-	struct rk_arena arena;
-	struct stray {
-		struct stray *next;
-		struct rk_str topic;
-		int32_t partition;
-	} * stray;
-	uint32_t found, strays;
+	uint32_t found;
 };
 
 static void
@@ -322,12 +233,7 @@ see(void *arg, const struct st_found *f)
 	if (p != NULL && p->found && !core_duplicate_resolve(p, s->dir))
 		return;
 	if (p == NULL) {
-		struct stray *one = rk_arena_get(&s->arena, 1, sizeof *one);
-		if (one == NULL)
-			return;
-		*one = (struct stray){s->stray, rk_arena_str(&s->arena, f->topic), f->partition};
-		s->stray = one;
-		s->strays++;
+		core_departed_found(c, s->dir, f);
 		return;
 	}
 	rk_assert(p->log == NULL);
@@ -343,17 +249,7 @@ list_dir(struct core *c, uint8_t dir)
 	struct seen s = {.core = c, .dir = dir};
 
 	rk_assert(dir < c->dirs && !c->loaded);
-	rk_arena_init(&s.arena, ARENA_MAX);
 	enum rk_err err = st_dir_each(c->dir[dir], see, &s);
-	for (struct stray *one = s.stray; one != NULL; one = one->next) {
-		rk_say(RK_WARN,
-		    "Found the stray partition %s/%s-%d: the cluster metadata does not assign it to this broker. Renaming its folder "
-		    "to end in -stray.", st_dir_path(c->dir[dir]), one->topic.at, one->partition);
-		if (st_dir_stray(c->dir[dir], one->topic, one->partition) != RK_OK)
-			rk_say(RK_WARN, "Failed to rename the stray partition's folder. Move it out of the log directory while the node is "
-			    "stopped.");
-	}
-	rk_arena_free(&s.arena);
 	if (err != RK_OK)
 		st_dir_fail(c->dir[dir], "its partitions cannot be listed");
 	else if (s.found > 0)
@@ -490,6 +386,7 @@ core_load(struct core *c, struct meta_image *image)
 	core_missing_look(c); /* again, for the partitions whose folder that has set aside */
 	core_incomplete_look(c);
 	recover(c);
+	core_departed_recover(c);
 	core_cached_load(c);
 	core_configured(c, view);
 	meta_view_end(view);
@@ -599,6 +496,7 @@ heard_removed(struct core *c, struct rk_uuid topic)
 	for (uint32_t i = 0; i < t->partitions; i++)
 		if (t->partition[i] != NULL)
 			drop_partition(t->partition[i], NULL);
+	core_departed_topic_deleted(t);
 	if (c->above != NULL && c->above->topic_gone != NULL)
 		c->above->topic_gone(c->above->arg, t);
 	rk_assert(core_topic_of(c, topic) == t);
@@ -943,6 +841,8 @@ stop_now(struct rk_timer *timer, int64_t now_ms)
 	if (err != RK_OK)
 		c->stop_err = err;
 	each_partition(c, close_log);
+	if ((err = core_departed_close(c)) != RK_OK)
+		c->stop_err = err;
 	for (uint32_t d = 0; c->loaded && d < c->dirs && c->stop_err == RK_OK; d++)
 		if (!st_dir_failed(c->dir[d]))
 			c->stop_err = st_dir_save(c->dir[d]);
@@ -1018,6 +918,7 @@ core_free(struct core *c)
 	core_cleaner_free(c);
 	core_scrub_free(c);
 	core_relief_free(c);
+	core_departed_free(c);
 	if (c->above != NULL && c->above->over != NULL)
 		c->above->over(c->above->arg);
 	core_isr_stop(c);

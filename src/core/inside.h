@@ -79,6 +79,7 @@ struct core {
 	int64_t moves_rest_ms;        /* the throttle: no move copies before then */
 	int64_t moves_rate;           /* bytes per second, for which moves_rest_ms was computed */
 	struct core_steps moves_steps;
+	struct core_departures *departures; /* dirs/departed.h */
 	struct core_relief *relief;   /* dirs/relief.h */
 	struct rk_map by_name, by_id; /* of core_topic */
 	struct conf_pool pool;

@@ -321,39 +321,6 @@ copied_of_three(int32_t damaged, int32_t byte)
 	return (core_end(other("t", 0)) - end) / RECORDS;
 }
 
-/* Broker 2's replica is moved away. Returns how many segments it keeps in a stray folder, also after a crash. */
-static size_t
-segments_kept_after_a_move(void)
-{
-	char pattern[PATH_MAX];
-	glob_t found = { 0 };
-
-	partition_is(1, 0, 1, only_1, 1, false);
-	replicas_are(1, 0, only_1, 1);
-	both_pass(600);
-	other_crash();
-	snprintf(pattern, sizeof pattern, "%s/t-0.*-stray/*.log", o.path);
-	size_t count = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
-	globfree(&found);
-	return count;
-}
-
-START_TEST(a_replica_that_missed_an_unclean_election_is_kept_when_it_is_moved)
-{
-	partition_is(1, 0, 2, both + 1, 1, true);
-	unclean_leader_is(1, 0, 1);
-	ck_assert_uint_gt(segments_kept_after_a_move(), 1);
-}
-END_TEST
-
-START_TEST(one_that_has_caught_up_since_is_deleted)
-{
-	unclean_leader_is(1, 0, 1);
-	produce(1);
-	ck_assert_uint_eq(segments_kept_after_a_move(), 0);
-}
-END_TEST
-
 START_TEST(a_follower_copies_no_damaged_offset_or_epoch)
 {
 	enum { BASE_OFFSET = 5, EPOCH = 15 };
@@ -377,7 +344,6 @@ main(void)
 		a_full_disk_postpones_the_truncation, a_crash_between_two_renames_loses_nothing,
 		records_that_were_deleted_on_purpose_are_not_set_aside, so_are_those_that_a_kafka_leader_may_have_lost,
 		records_that_an_unclean_leader_may_never_have_had_are_set_aside, records_that_retention_deletes_are_not_set_aside,
-		a_replica_that_missed_an_unclean_election_is_kept_when_it_is_moved, one_that_has_caught_up_since_is_deleted,
 		the_files_outlive_the_replica, a_follower_copies_no_damaged_offset_or_epoch,
 		a_failed_rename_leaves_the_log_usable, a_mirror_that_diverges_at_the_leaders_start_keeps_nothing };
 

@@ -215,6 +215,23 @@ START_TEST(a_future_log_deletes_what_its_source_has_deleted)
 }
 END_TEST
 
+START_TEST(the_future_log_of_a_replica_that_has_left_is_deleted_and_its_source_waits)
+{
+	write_to(part("t", 0), 20);
+	ck_assert_int_eq(move(second), RK_OK);
+	turns(3);
+	die();
+	b.core = NULL;
+	replicas_are(1, 0, (const int32_t[]){ 1, 2 }, 2);
+	partition_is(1, 0, 2, (const int32_t[]){ 2 }, 1, true);
+	replicas_are(1, 0, (const int32_t[]){ 2 }, 1);
+	start();
+	turns(3);
+	ck_assert_int_eq(folders(second, "-future") + folders(second, "-stray"), 0);
+	ck_assert_int_eq(folders(b.path, ""), 1);
+}
+END_TEST
+
 START_TEST(moves_end_in_separate_slices)
 {
 	for (int32_t i = 0; i < 2; i++) {
@@ -1410,6 +1427,7 @@ main(void)
 	    a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move,
 	    a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_directory,
 	    a_future_log_deletes_what_its_source_has_deleted,
+	    the_future_log_of_a_replica_that_has_left_is_deleted_and_its_source_waits,
 	    moves_end_in_separate_slices, a_loss_that_a_late_recovery_finds_takes_the_replica_offline};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);

@@ -1,6 +1,7 @@
 /* incomplete.c - see incomplete.h. */
 #include "src/core/dirs/incomplete.h"
 #include "base/logging/rare.h"
+#include "src/core/dirs/folder.h"
 #include "src/core/dirs/promised.h"
 #include "storage/manifest/check.h"
 #include "storage/dir/pledge.h"
@@ -126,16 +127,12 @@ core_incomplete_step(struct core_partition *p, const struct kp_partition_record 
 void
 core_incomplete_set_aside(struct core_partition *p)
 {
-	struct core *c = core_of(p);
-	struct st_dir *d = c->dir[p->dir];
+	struct st_dir *d = core_of(p)->dir[p->dir];
 
 	RK_RARE("inventory: an incomplete replica is replaced");
 	rk_say(RK_WARN, "Replicating %s-%d again from broker %d. The incomplete folder in %s is renamed to end in -stray; "
 	    "delete it when this broker is back in the ISR.", p->topic->name.at, p->index, p->leader, st_dir_path(d));
-	st_log_abandon(p->log);
-	p->log = NULL;
-	p->found = false;
-	if (st_dir_stray(d, p->topic->name, p->index) != RK_OK)
+	struct core_folder folder = core_folder_take(p);
+	if (core_folder_set_aside(&folder) != RK_OK)
 		st_dir_fail(d, "an incomplete partition folder could not be renamed");
-	core_dirs_tick(c);
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "protocol/gen/write_txn_markers.h"
+#include "src/core/dirs/departed.h"
 #include "src/core/inside.h"
 #include "src/core/partition/cold.h"
 #include "src/core/replication/racks.h"
@@ -551,6 +552,13 @@ guards_bytes(const struct core_partition *p)
 	    : rk_heap_bytes(sizeof *all) + rk_map_bytes(&all->by_id) + all->by_id.count * rk_heap_bytes(sizeof(struct guard));
 }
 
+static void
+recount_log(struct st_log *log, struct rk_usage *u)
+{
+	u->bytes[RK_STATE_PRODUCERS] += log == NULL ? 0 : st_log_producer_bytes(log);
+	u->bytes[RK_STATE_SEGMENTS] += log == NULL ? 0 : st_log_segment_bytes(log);
+}
+
 void
 core_producers_recount(struct core *c, struct rk_usage *u)
 {
@@ -559,14 +567,12 @@ core_producers_recount(struct core *c, struct rk_usage *u)
 			const struct core_partition *p = t->partition[i];
 			struct st_log *future;
 			uint32_t dir;
+			recount_log(p == NULL ? core_departed_log(t, (int32_t)i) : p->log, u);
 			if (p == NULL)
 				continue;
-			u->bytes[RK_STATE_PRODUCERS] += guards_bytes(p) + (p->log == NULL ? 0 : st_log_producer_bytes(p->log));
-			u->bytes[RK_STATE_SEGMENTS] += p->log == NULL ? 0 : st_log_segment_bytes(p->log);
-			if (!core_moving(p, &dir, &future) || future == NULL)
-				continue;
-			u->bytes[RK_STATE_PRODUCERS] += st_log_producer_bytes(future);
-			u->bytes[RK_STATE_SEGMENTS] += st_log_segment_bytes(future);
+			u->bytes[RK_STATE_PRODUCERS] += guards_bytes(p);
+			if (core_moving(p, &dir, &future))
+				recount_log(future, u);
 		}
 }
 

@@ -111,6 +111,16 @@ log_set_aside(struct core_partition *p, const struct core_rewind *r, int64_t fir
 	    why, st_log_path(p->log, path));
 }
 
+enum rk_err
+core_truncate_departed(struct core *c, struct st_log *log, int64_t offset)
+{
+	int64_t bytes = 0;
+	enum rk_err err = st_log_truncate_aside(log, offset, &bytes);
+
+	c->set_aside_bytes += err == RK_OK ? (uint64_t)bytes : 0;
+	return err;
+}
+
 /* Changes only the log. A leader's caller writes its own log line. */
 static enum rk_err
 change_log(struct core_partition *p, const struct core_rewind *r, bool aside)

@@ -42,4 +42,7 @@ void core_offsets_moved(struct core_partition *);
 void core_offsets_load(struct core_partition *, int64_t checkpointed_high); /* negative: there is none */
 /* The log was found on disk, and is the partition's from now on. */
 void core_offsets_open(struct core_partition *, struct st_log *);
+
+/* Sets the records from the offset on aside, in a log that no partition has (dirs/departed.h). Blocks on I/O. */
+rk_must_use enum rk_err core_truncate_departed(struct core *, struct st_log *, int64_t offset);
 #endif

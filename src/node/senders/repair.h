@@ -1,4 +1,5 @@
-/* repair.h - sends the Fetch requests that repair damaged segments (src/core/upkeep/scrub.h). */
+/* repair.h - sends the Fetch requests that repair damaged segments (src/core/upkeep/scrub.h), and the
+ * OffsetForLeaderEpoch requests for replicas that have left this broker (src/core/dirs/departed.h). */
 #ifndef NODE_REPAIR_H
 #define NODE_REPAIR_H
 

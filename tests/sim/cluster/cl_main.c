@@ -14,6 +14,7 @@
 #include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_clocks.h"
+#include "tests/sim/moves/cl_departed.h"
 #include "tests/sim/cluster/cl_hang.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/moves/cl_moves.h"
@@ -453,6 +454,11 @@ play(struct cl *cl)
 		cl_verify(cl);
 	if (cl->failure[0] == 0)
 		cl_share_verify(cl);
+	for (int s = 0; cl->failure[0] == 0 && !cl_departed_gone(cl, why); s++)
+		if (s == 30)
+			cl_fail(cl, "a replica that has left its broker is not deleted: %s", why);
+		else
+			(void)!until(cl, SECOND, false);
 	print_asked(cl);
 	soak_verify(cl);
 }
