@@ -112,6 +112,7 @@ def test_topics(start_node, check):
             config: {retention.ms: 6.048e+08, cleanup.policy: [delete, compact], min.cleanable.dirty.ratio: .50, preallocate: False}
           - {<<: *usual, name: b, partitions: 3.0}
         """
+    check.says("a manifest without apiVersion", apply("{kind: KafkaTopic, metadata: {name: a}}", "--dry-run"), 0, "create topic a")
     check.says("two topics", apply(first), 0, "create topic a: 2 partitions, 1 replica, retention.ms=604800000", "topic b: 3 partitions")
     check.equal("values in another spelling are no change", apply(first).out, NOTHING)
     check.says("every refusal has its line", apply("""

@@ -103,7 +103,7 @@ read_resource(struct cmd_apply_input *in, const struct cmd_yaml *object, const c
 	const struct cmd_yaml *metadata = cmd_apply_required(in, object, "metadata");
 	const struct cmd_yaml *annotations = cmd_yaml_get(metadata, "annotations");
 
-	cmd_apply_choice(in, cmd_apply_required(in, object, "apiVersion"), "apiVersion",
+	cmd_apply_choice(in, cmd_yaml_get(object, "apiVersion"), "apiVersion",
 	    CMD_WORDS(GROUP "v1", GROUP "v1beta2", GROUP "v1beta1", GROUP "v1alpha1"));
 	cmd_apply_map(in, object, kind, CMD_WORDS("apiVersion", "kind", "metadata", "spec", "status"));
 	cmd_apply_map(in, metadata, "metadata", CMD_WORDS("name", "namespace", "labels", "annotations", "uid",
