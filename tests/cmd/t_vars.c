@@ -213,6 +213,13 @@ START_TEST(listeners_follow_from_those_advertised)
 	ck_assert_str_eq(get("listeners"), "A://:1,B://:2,odd");
 	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1"));
 	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://127.0.0.1:9093");
+	ck_assert(READ("KAFKA_ADVERTISED_HOST_NAME=a", "KAFKA_ADVERTISED_PORT=2"));
+	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://a:2");
+	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:2,CONTROLLER://127.0.0.1:9093");
+	ck_assert(READ("KAFKA_ADVERTISED_HOST_NAME=a"));
+	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://a:9092");
+	ck_assert(READ("KAFKA_ADVERTISED_HOST_NAME=a", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://b:1"));
+	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://b:1");
 	cmd_props_set(&file, "listeners", "A://:5");
 	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=A://a:1"));
 	ck_assert_str_eq(get("listeners"), "(not set)");

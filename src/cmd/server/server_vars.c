@@ -788,9 +788,26 @@ fill_in_bitnami(struct cmd_vars *e)
 		set(e, NULL, "controller.quorum.bootstrap.servers", own_controller(e));
 }
 
+/* Files for Kafka 2 and earlier give a single broker's address with the keys advertised.host.name and advertised.port.
+ * The port's variable is not among the settings, because its name looks like that of a service's port. */
+static void
+advertise_host_name(struct cmd_vars *e)
+{
+	struct cmd_setting *host = find(e, rk_lit("advertised.host.name"));
+	const char *port = cmd_vars_variable(e, "KAFKA_ADVERTISED_PORT");
+
+	if (host == NULL || *host->value == 0)
+		return;
+	host->key = "advertised.listeners";
+	host->value = rk_arena_print(e->arena, "PLAINTEXT://%s:%s", host->value, port != NULL ? port : "9092").at;
+}
+
 static void
 fill_in(struct cmd_vars *e, const struct cmd_props *file)
 {
+	if (file == NULL && said(e, NULL, "process.roles") == NULL && said(e, NULL, "listeners") == NULL
+	    && said(e, NULL, "advertised.listeners") == NULL)
+		advertise_host_name(e);
 	const struct cmd_setting *advertised = find(e, rk_lit("advertised.listeners"));
 
 	if (e->bitnami && file == NULL && (has_quorum(e) || said(e, NULL, "process.roles") != NULL))
