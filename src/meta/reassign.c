@@ -247,6 +247,12 @@ meta_alter_partition_reassignments(struct meta_plan *p, int16_t version,
 /* --- the controller's own moves (moves.h) */
 
 bool
+meta_is_claimed(const struct kp_partition_record *r)
+{
+	return meta_mover_of(r) == META_OTHER_MOVE && !meta_cancelling(r);
+}
+
+bool
 meta_plan_own_move(struct meta_plan *p, struct meta_candidates **brokers, const struct kp_partition_record *r,
     const int32_t *target, int32_t count)
 {
@@ -254,7 +260,7 @@ meta_plan_own_move(struct meta_plan *p, struct meta_candidates **brokers, const 
 	struct rk_str why;
 	bool adds = false;
 
-	rk_assert(count > 0 && r->leader >= 0 && meta_mover_of(r) != META_OTHER_MOVE);
+	rk_assert(count > 0 && r->leader >= 0 && !meta_is_claimed(r));
 	if (*brokers == NULL && (*brokers = rk_arena_get(p->arena, 1, sizeof **brokers)) != NULL)
 		**brokers = meta_candidates(p);
 	if (p->arena->over || count != factor_of(r) || !meta_topic_of(&p->view, r->topic_id, &t))

@@ -863,6 +863,26 @@ START_TEST(an_unfinished_copy_is_elected_only_by_command)
 }
 END_TEST
 
+/* In the second case, the crashed leader has lost records, of which the target may have the only copy. */
+START_TEST(an_intact_replica_is_elected_without_the_dead_target_of_an_own_move)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "1");
+	for (int32_t id = 1; id <= 4; id++)
+		register_reporting(id, 100);
+	meta_fence_broker(&t_plan, 2);
+	own_move(IDS(1, 4));
+	meta_fence_broker(&t_plan, 4);
+	meta_fence_broker(&t_plan, 1);
+	register_reporting(1, 101);
+	report_committed(1, _i == 0 ? META_LOG_CRASHED : META_LOG_LOST, 5);
+	ck_assert_int_eq(now("t", 0).leader, -1);
+	register_reporting(2, 101);
+	report_committed(2, META_LOG_CRASHED, 3);
+	ck_assert_int_eq(now("t", 0).leader, _i == 0 ? 1 : -1);
+	ck_assert_int_eq(now("t", 0).leader_recovery_state, RECOVERED);
+}
+END_TEST
+
 START_TEST(an_own_cancellation_drops_a_copy_that_the_minimum_does_not_need)
 {
 	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "2");
@@ -894,6 +914,22 @@ START_TEST(an_own_cancellation_keeps_a_copy_that_the_minimum_needs)
 	LIST(now("t", 0), removing_replicas, 4);
 	isr_is("t", 0, IDS(1, 2));
 	LIST(now("t", 0), replicas, 1, 2, 3);
+}
+END_TEST
+
+START_TEST(a_repair_ends_a_cancellation_that_waits_for_the_lost_replica)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "2");
+	meta_fence_broker(&t_plan, 2);
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 4)), RK_OK);
+	struct kp_partition_record p = now("t", 0);
+	ck_assert(meta_is_claimed(&p));
+	ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
+	p = now("t", 0);
+	ck_assert(meta_reassigning(&p) && !meta_is_claimed(&p));
+	own_move(IDS(1, 4));
+	isr_is("t", 0, IDS(1, 4));
+	LIST(now("t", 0), replicas, 1, 4);
 }
 END_TEST
 
@@ -1201,8 +1237,10 @@ main(void)
 	tcase_add_test(c, a_raise_repeats_the_election);
 	tcase_add_test(c, an_election_without_proof_is_unclean);
 	tcase_add_loop_test(c, an_unfinished_copy_is_elected_only_by_command, 0, 2);
+	tcase_add_loop_test(c, an_intact_replica_is_elected_without_the_dead_target_of_an_own_move, 0, 2);
 	tcase_add_test(c, an_own_cancellation_drops_a_copy_that_the_minimum_does_not_need);
 	tcase_add_loop_test(c, an_own_cancellation_keeps_a_copy_that_the_minimum_needs, 0, 2);
+	tcase_add_test(c, a_repair_ends_a_cancellation_that_waits_for_the_lost_replica);
 	tcase_add_test(c, an_own_move_gives_new_partitions_no_extra_replica);
 	tcase_add_loop_test(c, a_dropped_branch_does_not_replace_copied_records, 0, 3);
 	tcase_add_loop_test(c, deleted_records_show_no_branch, 0, 3);

@@ -5,14 +5,28 @@
  * with a replica that stays. So any later controller recognizes it, and nothing else is stored. */
 #ifndef META_MOVES_H
 #define META_MOVES_H
+#include "base/formats/clock.h"
 #include "src/meta/meta.h"
 
 enum meta_mover { META_NOT_MOVING, META_OWN_MOVE, META_OTHER_MOVE };
 enum meta_mover meta_mover_of(const struct kp_partition_record *);
 
+/* True if somebody else wants the partition elsewhere. A cancellation that waits for a lost replica is no such wish,
+ * and only a repair ends it. */
+bool meta_is_claimed(const struct kp_partition_record *);
+
 /* True if the broker is in one of the lists of a partition's record. */
 #define META_LISTED(list, id) meta_has((list).at, (list).len, id)
 bool meta_has(const int32_t *at, int32_t len, int32_t id);
+
+/* The date that rookery.maintenance.until.ms is compared with: the median of the clocks of this node and its peers. */
+static inline int64_t
+meta_maintenance_date(struct rk_env *e)
+{
+	int64_t date_ms = rk_wall(e);
+
+	return date_ms - rk_clock_skew_ms(e, date_ms);
+}
 
 uint64_t meta_moving_count(const struct meta_view *);
 /* Calls visit for each partition, or each one that moves, from *next on, until it returns false. *next is zero at

@@ -321,12 +321,13 @@ restores_deleted(const struct election *e, const struct meta_contender *best)
 /* A replica of these kinds that has not reported; or -1. A last leader that is not fenced is always awaited, because
  * its lease may still hold. */
 static int32_t
-awaited(const struct election *e, bool live, bool absent, bool offline)
+awaited(const struct election *e, bool live, bool absent, bool dispensable)
 {
 	int32_t id = -1;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if (c->log == NULL && (c->live ? live || c->led : absent && (offline || !c->offline)) && (id < 0 || c->electable))
+		if (c->log == NULL && (c->live ? live || c->led : absent && (dispensable || !(c->offline || c->spare)))
+		    && (id < 0 || c->electable))
 			id = c->id;
 	return id;
 }
@@ -346,7 +347,8 @@ elect(const struct election *e, const struct meta_contender *best)
 	return (struct meta_verdict){ .leader = latest_start(e, best)->id, .lacking = lacking(e, best->log) };
 }
 
-/* An offline replica has had the accident, so a candidate that is a witness has not. The repair needs a leader. */
+/* An offline replica has had the accident, so a candidate that is a witness has not. The repair needs a leader.
+ * A spare one has left the ELR by an accident too, or has only records that enough other replicas have. */
 static struct meta_verdict
 prove(const struct election *e, const struct meta_contender *candidate, const struct meta_contender *best)
 {

@@ -61,6 +61,7 @@ struct meta_contender {
 	int32_t id;
 	bool live;      /* it could be elected now */
 	bool offline;   /* its broker is active, but its disk or its files have failed */
+	bool spare;     /* an own move has added it, and no promised copy of a record depends on it */
 	bool electable; /* in the ISR or the ELR */
 	bool led;       /* it may have been the last leader */
 	const struct meta_log_report *log; /* NULL: it has not reported, or is neither live nor being replaced */

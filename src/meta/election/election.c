@@ -370,6 +370,8 @@ elect_by_logs(struct work *w, int32_t first_id)
 		all[count++] = (struct meta_contender){ .id = id, .live = live(w, id), .log = contending_log(w, id),
 			.offline = broker->state == META_ACTIVE && id != w->how->gone && !live(w, id)
 			    && meta_has(o->replicas.at, o->replicas.len, id),
+			/* Without the ELR, nothing shows that a former member has one of the copies that the minimum promised. */
+			.spare = is_unfinished_copy(w, id) && (w->rules->elr || w->rules->min_isr <= 1),
 			.electable = meta_is_electable(n, id),
 			.led = w->rules->elr ? meta_has(o->last_known_elr.at, o->last_known_elr.len, id) : in_isr };
 	}

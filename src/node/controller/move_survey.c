@@ -144,7 +144,7 @@ read_partition(void *arg, const struct kp_partition_record *r)
 	x->s.others |= mover == META_OTHER_MOVE;
 	x->s.part[x->s.even.parts] = (struct meta_survey_part){ .place = { r->topic_id, r->partition_id }, .down = -1,
 		.copies = r->isr.len, .leaderless = r->leader < 0, .unsized = size == NULL,
-		.busy = mover == META_OTHER_MOVE || (own != NULL && own->held_until_ms != 0),
+		.busy = meta_is_claimed(r) || (own != NULL && own->held_until_ms != 0),
 		.settled = mover == META_NOT_MOVING && r->leader >= 0 && r->isr.len == r->replicas.len };
 	struct meta_even_part *p = &x->s.even.part[x->s.even.parts];
 	*p = (struct meta_even_part){ .was = was, .at = was + r->replicas.len + 1,
