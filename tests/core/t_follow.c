@@ -44,6 +44,40 @@ START_TEST(what_the_leader_takes_its_follower_has)
 }
 END_TEST
 
+/* A reassignment has added broker 2, and wants it or not. */
+static void
+is_added(bool wanted)
+{
+	struct kp_partition_change_record r;
+
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = part("t", 0)->topic->id;
+	r.partition_id = 0;
+	r.adding_replicas.at = r.removing_replicas.at = (int32_t[]){ 2 };
+	r.adding_replicas.len = 1;
+	r.removing_replicas.len = !wanted;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+}
+
+static int64_t
+copied_after_a_write(void)
+{
+	ck_assert_int_eq(put(part("t", 0), batch_of(1, b.w.wall_ms)).err, RK_OK);
+	both_pass(2000);
+	return core_end(other("t", 0));
+}
+
+START_TEST(the_target_of_a_cancelled_move_copies_only_while_it_is_electable)
+{
+	is_added(false);
+	ck_assert_int_eq(copied_after_a_write(), 1);
+	partition_is(1, 0, 1, only_1, 1, false);
+	ck_assert_int_eq(copied_after_a_write(), 1);
+	is_added(true);
+	ck_assert_int_eq(copied_after_a_write(), 3);
+}
+END_TEST
+
 START_TEST(a_follower_forgets_transactions_below_its_high_watermark)
 {
 	struct st_appended done;
@@ -1362,6 +1396,7 @@ int
 main(void)
 {
 	const TTest *const all[] = {what_the_leader_takes_its_follower_has,
+	    the_target_of_a_cancelled_move_copies_only_while_it_is_electable,
 	    an_acknowledgement_waits_for_the_followers_disk, with_write_caching_nobody_waits_for_a_disk,
 	    a_leader_that_becomes_a_follower_tells_only_of_what_its_disk_has,
 	    an_idle_source_names_nothing, who_registers_anew_has_what_it_does_not_name, a_thousand_batches_arrive_in_order,
