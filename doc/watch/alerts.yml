@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "{{ $value }} brokers of {{ $labels.job }} are fenced"
           action: "Start these brokers. Remove a permanently retired broker with rookery-cluster unregister"
+      - alert: RookeryRepairBlocked
+        expr: max by (job) (rookery_repairs_blocked{job=~"rookery.*"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have lost a replica that the cluster cannot replace by itself"
+          action: "Run rookery cluster moves for the cause and the fix"
       - alert: RookeryUnderReplicated
         expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions{job=~"rookery.*"}) > 0
         for: 10m

@@ -144,16 +144,30 @@ START_TEST(directories_on_one_file_system_exchange_nothing)
 }
 END_TEST
 
-START_TEST(relief_waits_for_the_end_of_maintenance)
+static void
+waits_for_a_minute_of_maintenance(int64_t clock_error_ms)
 {
+	int64_t date_ms = b.w.wall_ms - clock_error_ms, offset_ms = date_ms - rk_now(&b.w.env);
 	char until[32];
 
 	disks_are(84, 10);
-	snprintf(until, sizeof until, "%" PRId64, b.w.wall_ms + 60000);
+	b.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, 2, offset_ms, offset_ms };
+	snprintf(until, sizeof until, "%" PRId64, date_ms + 60000);
 	broker_config_is("rookery.maintenance.until.ms", until);
 	broker_config_is("rookery.balance.enable", "true");
 	ck_assert_int_eq(after_seconds(59), 0);
 	ck_assert_int_eq(after_seconds(30), 5);
+}
+
+START_TEST(relief_waits_for_the_end_of_maintenance_although_its_clock_is_ahead)
+{
+	waits_for_a_minute_of_maintenance(3600000);
+}
+END_TEST
+
+START_TEST(relief_starts_after_maintenance_although_its_clock_is_behind)
+{
+	waits_for_a_minute_of_maintenance(-3600000);
 }
 END_TEST
 
@@ -236,7 +250,9 @@ main(void)
 {
 	const TTest *const all[] = { a_full_directory_is_relieved_and_then_nothing_moves,
 	    a_directory_below_the_threshold_keeps_its_replicas, relief_does_not_fill_the_other_directory,
-	    directories_on_one_file_system_exchange_nothing, relief_waits_for_the_end_of_maintenance,
+	    directories_on_one_file_system_exchange_nothing,
+	    relief_waits_for_the_end_of_maintenance_although_its_clock_is_ahead,
+	    relief_starts_after_maintenance_although_its_clock_is_behind,
 	    relief_waits_for_an_operators_move, a_move_that_the_operator_cancels_is_not_repeated,
 	    a_move_ends_when_its_destination_fills, a_replica_that_the_controller_moves_here_goes_where_the_room_is };
 

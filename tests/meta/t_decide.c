@@ -157,6 +157,21 @@ START_TEST(a_broker_does_not_get_the_replica_of_its_own_failed_directory)
 }
 END_TEST
 
+/* The full broker has the fewest replicas. A move to it would never start, and would be planned again and again. */
+START_TEST(an_empty_partition_is_not_repaired_onto_a_full_broker)
+{
+	brokers(5, 0);
+	add(0, 1, 2, 0);
+	add(1, 2, 4, GB);
+	broker[3].free_bytes = 70 * GB;
+	lose(0);
+	ck_assert_uint_eq(decide(), 1);
+	ck_assert(meta_even_has(at[0], WIDE, 4));
+	broker[4].free_bytes = 70 * GB;
+	only_waits_for(META_CAUSE_ROOM, 0);
+}
+END_TEST
+
 START_TEST(a_full_disk_is_relieved_and_not_filled_again)
 {
 	brokers(4, 0);
@@ -228,10 +243,11 @@ START_TEST(another_imbalance_must_last)
 }
 END_TEST
 
-START_TEST(a_full_disk_is_relieved_beside_other_moves)
+START_TEST(a_full_disk_is_relieved_beside_other_moves_and_flapping_brokers)
 {
 	brokers(4, 0);
 	given.balances = given.moving = true;
+	given.quiet = false;
 	for (int32_t i = 0; i < 85; i++)
 		add(0, 1, 2, 10 * GB);
 	broker[1].free_bytes = broker[2].free_bytes = 500 * GB;
@@ -324,11 +340,12 @@ main(void)
 	tcase_add_test(t, a_repair_says_why_it_waits);
 	tcase_add_test(t, an_outage_stops_repair_until_brokers_are_unregistered);
 	tcase_add_test(t, a_broker_does_not_get_the_replica_of_its_own_failed_directory);
+	tcase_add_test(t, an_empty_partition_is_not_repaired_onto_a_full_broker);
 	tcase_add_test(t, a_full_disk_is_relieved_and_not_filled_again);
 	tcase_add_test(t, a_full_disk_waits_if_the_others_are_nearly_full);
 	tcase_add_loop_test(t, a_new_broker_gets_its_share_at_once_and_changing_sizes_then_move_nothing, 0, 100);
 	tcase_add_test(t, another_imbalance_must_last);
-	tcase_add_test(t, a_full_disk_is_relieved_beside_other_moves);
+	tcase_add_test(t, a_full_disk_is_relieved_beside_other_moves_and_flapping_brokers);
 	tcase_add_test(t, only_a_repair_fills_a_broker_beyond_the_target);
 	tcase_add_test(t, a_replica_must_fit_one_directory);
 	tcase_add_test(t, a_copy_that_stops_is_told_from_one_that_lags);

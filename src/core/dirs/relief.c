@@ -4,6 +4,7 @@
 #include "base/sched/sched.h"
 #include "src/core/inside.h"
 #include "src/core/replication/follow.h"
+#include "src/meta/balance/moves.h"
 
 enum {
 	FULL_PERCENT = 80,
@@ -122,7 +123,7 @@ static bool
 may_start(const struct core *c)
 {
 	return is_enabled(c) && !c->cut_off && c->dirs_lost == 0 && rk_list_empty(&c->moves)
-	    && rk_wall(c->env) >= c->conf->rookery_maintenance_until_ms;
+	    && meta_maintenance_date(c->env) >= c->conf->rookery_maintenance_until_ms;
 }
 
 static void

@@ -3,7 +3,6 @@
  * Sizes change all the time, so evening has hysteresis. It aims at a narrow band, but its plan is taken only if that
  * changes some broker's load by a good part of the mean, and such plans have come up for a while. */
 #include "src/meta/balance/decide.h"
-#include "base/mem.h"
 #include "src/meta/balance/moves.h"
 
 static const double tolerance = 0.015, count_tolerance = 0.1, least_worth = 0.01;
@@ -49,7 +48,7 @@ add_wait(struct meta_survey *s, enum meta_move_reason reason, enum meta_wait_cau
 static bool
 may_balance(const struct meta_survey *s)
 {
-	return s->balances && !s->paused && s->quiet;
+	return s->balances && !s->paused;
 }
 
 /* Where others have racks, a replica on a broker without one could cost its partition a rack. */
@@ -72,6 +71,7 @@ describe_broker(const struct meta_survey *s, const struct meta_survey_broker *b,
 
 	*to = (struct meta_even_broker){ .rack = b->rack,
 		.usable = b->active && b->reports && b->total_bytes > 0 && !lacks_rack(s, b),
+		.full = !meta_has_room(b, META_MOVE_REPAIR, 0),
 		.free_bytes = rk_max(room_below(b, percent), 0), .replica_bytes_max = b->replica_bytes_max,
 		.spare_bytes = b->total_bytes / 100 * (percent - META_DISK_TARGET) };
 	if (to->usable && high && !b->relieved && may_balance(s))
@@ -79,23 +79,26 @@ describe_broker(const struct meta_survey *s, const struct meta_survey_broker *b,
 		    rk_max(-meta_room_below(b->total_bytes, b->free_bytes + b->leaving_bytes, META_DISK_TARGET), 0);
 }
 
-/* More than a third of the brokers are away. An unregistered broker does not count: the operator has said that
- * it is gone. */
-static bool
-has_outage(const struct meta_survey *s)
+bool
+meta_has_outage(const struct meta_survey *s)
 {
 	uint32_t away = 0, present = 0;
-	bool *holds = rk_mem_get(s->even.brokers + 1);
 
+	for (const struct meta_survey_broker *b = s->broker; b < s->broker + s->even.brokers; b++) {
+		away += b->registered && b->fenced && b->holds;
+		present += b->registered && !b->fenced;
+	}
+	return 3 * away > away + present;
+}
+
+static void
+find_holders(struct meta_survey *s)
+{
+	for (uint32_t i = 0; i < s->even.brokers; i++)
+		s->broker[i].holds = false;
 	for (const struct meta_even_part *p = s->even.part; p < s->even.part + s->even.parts; p++)
 		for (int32_t i = 0; i < p->had; i++)
-			holds[p->was[i]] = true;
-	for (uint32_t i = 0; i < s->even.brokers; i++) {
-		away += s->broker[i].registered && s->broker[i].fenced && holds[i];
-		present += s->broker[i].registered && !s->broker[i].fenced;
-	}
-	rk_mem_put(holds);
-	return 3 * away > away + present;
+			s->broker[p->was[i]].holds = true;
 }
 
 /* For a partition with an unavailable replica. False: it waits. */
@@ -139,7 +142,7 @@ may_even(struct meta_survey *s, uint32_t down, uint32_t unsized)
 	for (uint32_t i = 0; i < s->even.brokers && s->quiet; i++)
 		if (s->broker[i].active && !s->broker[i].reports)
 			add_wait(s, META_MOVE_BALANCE, META_CAUSE_SIZES, (int32_t)i, 0);
-	return may_balance(s) && !s->moving && down == 0 && s->waits == waits && unsized <= s->even.parts / 20;
+	return may_balance(s) && s->quiet && !s->moving && down == 0 && s->waits == waits && unsized <= s->even.parts / 20;
 }
 
 /* --- after planning */
@@ -240,8 +243,9 @@ meta_decide_moves(struct meta_survey *s)
 {
 	struct meta_even *e = &s->even;
 	uint32_t down = 0, unsized = 0;
-	bool outage = has_outage(s);
 
+	find_holders(s);
+	bool outage = meta_has_outage(s);
 	for (uint32_t i = 0; i < e->parts; i++) {
 		const struct meta_survey_part *x = &s->part[i];
 		struct meta_even_part *p = &e->part[i];

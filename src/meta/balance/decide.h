@@ -26,6 +26,7 @@ struct meta_survey_broker {
 	int64_t leaving_bytes;           /* of the replicas that own moves are taking from it */
 	int64_t arriving_bytes;          /* that its replicas outside the ISR have yet to copy */
 	bool relieved;                   /* it may not have deleted the replicas that just left it */
+	bool holds;                      /* a result: it has a replica that stays */
 };
 
 /* Goes with a struct meta_even_part, which has the replicas that stay, the size and the lost replicas. */
@@ -54,7 +55,7 @@ struct meta_survey {
 	struct meta_survey_part *part;
 	struct meta_even even; /* the caller sets the counts and the parts, and gives room for the brokers */
 	bool repairs, balances, paused;
-	bool quiet;          /* the brokers have not changed lately */
+	bool quiet;          /* the brokers have not changed lately, so their shares are known */
 	bool moving;         /* own moves are in progress or queued */
 	bool others;         /* reassignments of others are in progress */
 	bool accepts_uneven; /* an imbalance has not lasted long enough to be corrected */
@@ -68,6 +69,9 @@ struct meta_survey {
 };
 
 void meta_decide_moves(struct meta_survey *);
+/* After the decision, with registered and fenced as they are now: more than a third of the brokers are away.
+ * An unregistered broker does not count, because the operator has said that it is gone. */
+bool meta_has_outage(const struct meta_survey *);
 /* The free bytes that are left if the disks may fill to this percentage; negative if they are fuller. */
 int64_t meta_room_below(int64_t total_bytes, int64_t free_bytes, int32_t percent);
 /* True if a move for this reason may bring the broker a replica of that size. */

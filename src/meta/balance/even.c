@@ -132,8 +132,10 @@ takes(const struct search *s, const struct meta_even_part *p, int32_t broker, bo
 
 	if (!b->usable || !meta_even_is_new(p, broker) || (sparing && b->excess_bytes > 0 && p->bytes > 0))
 		return false;
-	if (p->bytes == 0 || has(p->was, p->had, broker))
+	if (has(p->was, p->had, broker))
 		return true;
+	if (p->bytes == 0)
+		return !b->full;
 	return s->room[broker] - p->bytes >= (sparing ? b->spare_bytes : 0)
 	    && (b->replica_bytes_max == 0 || p->bytes <= b->replica_bytes_max);
 }

@@ -21,6 +21,7 @@ struct meta_even_broker {
 	int32_t rack;        /* equal numbers are one rack; -1: none */
 	bool usable;         /* it may be given replicas and leaderships, and counts for the mean */
 	bool leaving;        /* it is to be emptied; never usable */
+	bool full;           /* not even an empty replica arrives */
 	int64_t free_bytes;  /* what arrives has to fit into this, */
 	int64_t spare_bytes; /* and to leave this much unless it must move */
 	int64_t replica_bytes_max; /* no larger replica fits one of its directories; 0: no such limit */

@@ -101,6 +101,8 @@ bool node_moves_open(struct node *);
 void node_moves_on_record(struct node *, int16_t type, const void *record);
 void node_moves_end_of_turn(struct node *);
 void node_moves_close(struct node *);
+struct rk_cluster_row;
+void node_moves_metrics(const struct node *, struct rk_cluster_row *);
 /* Both are of api_node. */
 enum rk_err node_moves_describe(struct api_call *, const struct kp_describe_moves_req *,
     struct kp_describe_moves_res *);

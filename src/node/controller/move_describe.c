@@ -1,4 +1,5 @@
-/* move_describe.c - DescribeMoves: the moves in progress, the queue, and the waits of the last survey in words. */
+/* move_describe.c - DescribeMoves and metrics: the moves in progress, the queue, and the waits of the last survey. */
+#include "base/sheet.h"
 #include "protocol/gen/describe_moves.h"
 #include "src/node/controller/moves.h"
 #include "src/node/inside.h"
@@ -74,13 +75,13 @@ node_moves_wait_text(const struct node_moves *m, const struct meta_wait *w, stru
 }
 
 static int64_t
-wait_left_ms(const struct node_moves *m, const struct meta_wait *w, int64_t wall_ms)
+wait_left_ms(const struct node_moves *m, const struct meta_wait *w, int64_t date_ms)
 {
 	const struct conf *c = m->node->conf;
 	int64_t now_ms = rk_now(m->node->env);
 
 	if (w->cause == META_CAUSE_MAINTENANCE)
-		return rk_max(c->rookery_maintenance_until_ms - wall_ms, 0);
+		return rk_max(c->rookery_maintenance_until_ms - date_ms, 0);
 	if (w->cause != META_CAUSE_DELAY)
 		return -1;
 	if (w->broker < 0)
@@ -97,8 +98,22 @@ describe_waits(const struct node_moves *m, struct api_call *c, struct kp_describ
 		res->waits.at[res->waits.len++] = (struct kp_describe_moves_res_waits){
 			.reason = rk_str_of(reasons[w->reason]), .cause = rk_str_of(causes[w->cause].name),
 			.broker_id = w->broker < 0 ? -1 : m->broker[w->broker].id, .partitions = w->partitions,
-			.time_left_ms = wait_left_ms(m, w, c->wall_ms), .needs_operator = node_moves_needs_operator(m, w),
+			.time_left_ms = wait_left_ms(m, w, res->time_ms), .needs_operator = node_moves_needs_operator(m, w),
 			.text = node_moves_wait_text(m, w, &c->arena) };
+}
+
+void
+node_moves_metrics(const struct node *n, struct rk_cluster_row *row)
+{
+	const struct node_moves *m = n->moves;
+
+	row->moving = m->running;
+	row->queued = m->plan == NULL ? 0 : m->plan->s.steps;
+	row->move_bytes = (double)(m->moving_bytes + (m->plan == NULL ? 0 : m->plan->s.step_bytes));
+	for (const struct meta_wait *w = m->wait; w < m->wait + m->waits; w++) {
+		row->repairs_waiting += w->reason == META_MOVE_REPAIR ? w->partitions : 0;
+		row->repairs_blocked += w->reason == META_MOVE_REPAIR && node_moves_needs_operator(m, w) ? w->partitions : 0;
+	}
 }
 
 /* --- moves */
@@ -163,7 +178,7 @@ node_moves_describe(struct api_call *c, const struct kp_describe_moves_req *q, s
 	if (m->epoch < 0)
 		return RK_NOT_CONTROLLER;
 	res->controller_id = n->conf->node_id;
-	res->time_ms = c->wall_ms;
+	res->time_ms = meta_maintenance_date(n->env);
 	res->repair_delay_ms = n->conf->rookery_repair_delay_ms;
 	res->balance_enabled = n->conf->rookery_balance_enable;
 	res->paused_until_ms = node_moves_paused(m) ? n->conf->rookery_maintenance_until_ms : 0;

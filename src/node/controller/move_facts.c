@@ -28,7 +28,7 @@ hash_of(struct rk_uuid topic, int32_t partition)
 bool
 node_moves_paused(const struct node_moves *m)
 {
-	return rk_wall(m->node->env) < m->node->conf->rookery_maintenance_until_ms;
+	return meta_maintenance_date(m->node->env) < m->node->conf->rookery_maintenance_until_ms;
 }
 
 /* --- brokers */

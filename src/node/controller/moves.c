@@ -176,7 +176,7 @@ is_still_needed(struct node_moves *m, const struct kp_partition_record *r, const
 	const struct node_move *own = node_moves_find(m, r);
 	int32_t slot = 0;
 
-	if (r->leader < 0 || meta_mover_of(r) == META_OTHER_MOVE || (own != NULL && own->held_until_ms != 0))
+	if (r->leader < 0 || meta_is_claimed(r) || (own != NULL && own->held_until_ms != 0))
 		return false;
 	if (p->lost == 0 && (meta_mover_of(r) != META_NOT_MOVING || r->isr.len < r->replicas.len))
 		return false;
@@ -226,24 +226,44 @@ start(struct pass *g, const struct meta_survey_part *step, const struct meta_eve
 	m->running++;
 }
 
-/* The queue is dropped when a broker or a config changes, and the survey that follows makes a new one. */
+/* A bit for each reason whose steps may still start. Shares depend on all brokers, but a repair or a relief only on
+ * those that start() checks. So a broker that keeps changing holds up neither. */
+static uint32_t
+valid_reasons(struct node_moves *m)
+{
+	struct meta_survey *s = &m->plan->s;
+	bool balances = m->node->conf->rookery_balance_enable;
+
+	if (node_moves_paused(m))
+		return 0;
+	for (uint32_t i = 0; i < s->even.brokers; i++) {
+		if (s->broker[i].rack != m->broker[i].rack)
+			return 0;
+		s->broker[i].registered = m->broker[i].registered;
+		s->broker[i].fenced = m->broker[i].fenced;
+	}
+	return !meta_has_outage(s) << META_MOVE_REPAIR | balances << META_MOVE_DISK
+	    | (balances && m->plan->changes == m->changes) << META_MOVE_BALANCE;
+}
+
 static void
 start_some(struct pass *g)
 {
 	struct node_moves *m = g->m;
 	struct meta_survey *s = &m->plan->s;
-	uint32_t kept = 0, checks = 0;
+	uint32_t kept = 0, checks = 0, reasons = valid_reasons(m);
 
-	if (m->plan->changes != m->changes || node_moves_paused(m))
-		s->steps = 0;
 	for (uint32_t i = 0; i < s->steps; i++) {
 		const struct meta_even_part *p = &s->even.part[s->step[i] - s->part];
-		if (checks == CHECKS_MAX || m->running >= RUNNING_MAX || !has_slots(m, p)) {
+		bool valid = (reasons >> s->step[i]->reason & 1) != 0;
+		if (valid && (checks == CHECKS_MAX || m->running >= RUNNING_MAX || !has_slots(m, p))) {
 			s->step[kept++] = s->step[i];
 			continue;
 		}
-		checks++;
 		s->step_bytes -= p->bytes * meta_even_arrivals(p);
+		if (!valid)
+			continue;
+		checks++;
 		start(g, s->step[i], p);
 		rk_arena_reset(g->plan->work);
 	}
@@ -402,7 +422,6 @@ node_moves_on_record(struct node *n, int16_t type, const void *record)
 		if (!rk_str_is(config->name, "rookery.repair.delay.ms") && !rk_str_is(config->name, "rookery.balance.enable")
 		    && !rk_str_is(config->name, "rookery.maintenance.until.ms"))
 			return;
-		m->changes++;
 		break;
 	case KP_REGISTER_BROKER_RECORD:
 	case KP_UNREGISTER_BROKER_RECORD:

@@ -54,6 +54,7 @@ cluster(struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk
 	for (int64_t from = 0; meta_broker_next(v, from, a, &b); from = (int64_t)b.broker_id + 1, rk_arena_reset(a))
 		*(b.fenced ? &c.fenced : &c.brokers) += 1;
 	node_quorum_voter_metrics(n, &c);
+	node_moves_metrics(n, &c);
 	struct rk_str brokers = rk_sheet_number(s, (int64_t)c.brokers), id = rk_sheet_number(s, n->conf->node_id);
 	struct rk_str version = rk_str_of(meta_version_name(meta_feature(v, rk_lit("metadata.version"))));
 	*rk_sheet_row(s, cluster, brokers, s->cluster, version, id) = c;

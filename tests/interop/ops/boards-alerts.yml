@@ -83,6 +83,14 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 4m, exp_samples: []}
       - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="RookeryVoterMissing",job="rookery-ill"}', value: 1}]}
+  - name: a repair that needs a person, not one that waits for a moment
+    interval: 1m
+    input_series:
+      - {series: 'rookery_repairs_blocked{job="rookery-ill",instance="a"}', values: '3x9'}
+      - {series: 'rookery_repairs_blocked{job="rookery-well",instance="a"}', values: '3x2 0x9'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="RookeryRepairBlocked",job="rookery-ill"}', value: 1}]}
   - name: a broker that stays fenced
     interval: 1m
     input_series:

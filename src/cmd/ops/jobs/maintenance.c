@@ -1,5 +1,6 @@
 /* maintenance.c - see maintenance.h. */
 #include "src/cmd/ops/jobs/maintenance.h"
+#include "protocol/gen/describe_moves.h"
 #include "src/cmd/client/request/retry.h"
 
 #define KEY "rookery.maintenance.until.ms"
@@ -46,15 +47,30 @@ write_value(struct cmd_client *c, int64_t value)
 	return cmd_admin_config(c, CMD_ANY, CMD_BROKER_CONFIG, "", &set, 1);
 }
 
+/* The date that the controller compares the value with. One that cannot tell it repairs nothing either. */
+static bool
+read_date(struct cmd_job *j, struct cmd_client *c, int64_t *date_ms)
+{
+	struct kp_describe_moves_res res;
+
+	*date_ms = j->clock_ms + cmd_now_ms() - j->clock_read_ms;
+	if (!cmd_client_call(c, CMD_ANY, KP_DESCRIBE_MOVES, &(struct kp_describe_moves_req){.max_moves = 0}, &res)
+	    || !cmd_client_good(c, res.error_code, res.error_message))
+		return c->err == RK_UNSUPPORTED_VERSION;
+	*date_ms = res.time_ms;
+	return true;
+}
+
 void
 cmd_maintenance_renew(struct cmd_maintenance *m, struct cmd_job *j)
 {
-	int64_t until_ms = j->clock_ms + cmd_now_ms() - j->clock_read_ms + AHEAD_MS;
 	struct cmd_client c;
+	int64_t date_ms = 0;
 
 	if (m->unavailable || cmd_now_ms() < m->due_ms)
 		return;
-	bool first = m->due_ms == 0, good = read_value(m, j, &c);
+	bool first = m->due_ms == 0, good = read_value(m, j, &c) && read_date(j, &c, &date_ms);
+	int64_t until_ms = date_ms + AHEAD_MS;
 	if (good && m->found_ms < until_ms) {
 		m->written_ms[1] = m->written_ms[0];
 		m->written_ms[0] = until_ms;
