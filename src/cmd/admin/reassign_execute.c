@@ -15,7 +15,7 @@ by_topic(const void *a, const void *b)
 	return rk_str_cmp(((const struct flow *)a)->topic, ((const struct flow *)b)->topic);
 }
 
-/* The flows of what is asked for and of what is under way already (those asked for win), topic by topic. */
+/* The flows of what is asked for and of what was asked for earlier (the former win), topic by topic. */
 static uint32_t
 flows(struct cmd_reassign *r, struct flow **out)
 {
@@ -32,7 +32,7 @@ flows(struct cmd_reassign *r, struct flow **out)
 	}
 	for (uint32_t i = 0; i < r->nows; i++) {
 		const struct cmd_move *m = &r->now[i];
-		if (cmd_move_find(r->move, r->moves, m->topic, m->partition) == NULL)
+		if (!cmd_move_is_automatic(m) && cmd_move_find(r->move, r->moves, m->topic, m->partition) == NULL)
 			f[n++] = (struct flow){m->topic, m->partition,
 			    cmd_ids_without(a, m->to, m->adding), m->adding};
 	}

@@ -1,6 +1,7 @@
 /* admin.c - AlterPartitionReassignments, ElectLeaders, IncrementalAlterConfigs, AlterReplicaLogDirs,
  * each as one wish or a list of them; ListPartitionReassignments. */
 #include "src/cmd/client/admin.h"
+#include "src/meta/balance/moves.h"
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "protocol/gen/alter_replica_log_dirs.h"
 #include "protocol/gen/elect_leaders.h"
@@ -24,6 +25,16 @@ cmd_move_is_cancelled(const struct cmd_move *m)
 		if (!cmd_ids_has(m->removing, m->adding.at[i]))
 			return false;
 	return m->adding.len > 0 && m->adding.len == m->removing.len;
+}
+
+bool
+cmd_move_is_automatic(const struct cmd_move *m)
+{
+	struct kp_partition_record r = {.replicas = {(int32_t *)(uintptr_t)m->to.at, m->to.len},
+	    .adding_replicas = {(int32_t *)(uintptr_t)m->adding.at, m->adding.len},
+	    .removing_replicas = {(int32_t *)(uintptr_t)m->removing.at, m->removing.len}};
+
+	return m->to.len > 0 && meta_mover_of(&r) == META_OWN_MOVE;
 }
 
 void

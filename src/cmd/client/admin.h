@@ -19,6 +19,8 @@ struct cmd_move {
 };
 /* It is listed until the original replicas can do without the added ones. */
 bool cmd_move_is_cancelled(const struct cmd_move *);
+/* The controller has started it by itself, to repair or to balance. Commands neither cancel nor throttle it. */
+bool cmd_move_is_automatic(const struct cmd_move *);
 /* Wishes stand sorted by topic and partition, here and below. */
 rk_must_use bool cmd_admin_reassign(
     struct cmd_client *, struct cmd_move *, uint32_t count, bool allow_factor_change);

@@ -36,7 +36,8 @@ static const struct cmd_act acts[] = {
         "without TLS and authentication, or add brokers to a cluster that init created."},
     {"support-bundle", "Write the cluster's configs, metadata and metrics and the doctor's findings into one archive, "
         "without secrets or records."},
-    {"moves", "Show the replicas that move between brokers, why, and for how long, and why a repair waits. "
+    {"moves", "Show the replicas that move between brokers or log directories, why, and for how long, "
+	"and why a repair waits. "
         "Can also pause automatic repair and balancing."},
     {NULL, NULL},
 };
@@ -82,7 +83,7 @@ static const struct cmd_opt opts[] = {
         "Raise the replication factor of partitions that have fewer replicas than this."},
     {"cancel", CMD_FLAG, 0, 0, IN_BALANCE, NULL, NULL,
 	"Cancel all reassignments in progress, including those started by other tools, and remove all replication "
-	"throttles."},
+	"throttles. The controller's own moves continue."},
     {"only", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Run only these checks. The checks are:"
 #define CHECK(name, text) " " #name
 #include "src/cmd/ops/doctor.tbl"

@@ -360,17 +360,28 @@ carry_out(struct balance *b)
 	return rc;
 }
 
-/* All moves that are under way as a wave. */
+/* The moves that are under way as a wave; the controller's own ones only if all is true. */
 static bool
-adopt(struct cmd_reassign *r)
+adopt(struct cmd_reassign *r, bool all)
 {
 	if (!wave_begin(r, 0))
 		return false;
 	r->move = rk_arena_get(&r->c.arena, r->nows, sizeof *r->move);
 	r->topic = rk_arena_get(&r->c.arena, r->nows, sizeof *r->topic);
 	for (uint32_t i = 0; i < r->nows; i++)
-		wave_add(r, r->now[i].topic, r->now[i].partition, cmd_ids_without(&r->c.arena, r->now[i].to, r->now[i].removing));
+		if (all || !cmd_move_is_automatic(&r->now[i]))
+			wave_add(r, r->now[i].topic, r->now[i].partition,
+			    cmd_ids_without(&r->c.arena, r->now[i].to, r->now[i].removing));
 	return true;
+}
+
+static int
+cancel(struct cmd_reassign *r)
+{
+	if (r->nows > r->moves)
+		printf("The controller's own moves continue (%u). To see them, or to pause further ones: rookery cluster moves %s\n",
+		    r->nows - r->moves, cmd_bootstrap_options(r->a));
+	return (r->moves > 0 && take_back(r) != 0) || cmd_moves_unthrottle(r->a, NULL, 0, true) != 0;
 }
 
 /* They may be somebody else's: they keep their throttle unless one is given, and a signal leaves them alone. */
@@ -404,10 +415,10 @@ balance(struct balance *b)
 	bool dry = cmd_given(b->a, "dry-run");
 	int rc;
 
-	if (!adopt(&b->r))
+	if (!adopt(&b->r, !cmd_given(b->a, "cancel")))
 		return cmd_fail(b->a, "%s", b->r.c.why);
 	if (cmd_given(b->a, "cancel"))
-		return (b->r.moves > 0 && take_back(&b->r) != 0) || cmd_moves_unthrottle(b->a, NULL, 0, true) != 0;
+		return cancel(&b->r);
 	if (b->r.moves > 0 && !dry && (rc = wait_for_moves(b)) != 0)
 		return rc;
 	wave_end(&b->r);

@@ -93,7 +93,7 @@ enum cmd_waited cmd_moves_watch(struct cmd_reassign *, struct cmd_watch *);
 void cmd_watch_signals(struct cmd_watch *);
 bool cmd_watch_sleep(struct cmd_watch *, int64_t ms);
 void cmd_watch_end(struct cmd_watch *);
-/* cmd_survey_unthrottle, unless moves are under way; says what it did. The exit status. */
+/* cmd_survey_unthrottle, unless requested moves are under way; says what it did. The exit status. */
 int cmd_moves_unthrottle(const struct cmd_args *, const struct rk_str *own, uint32_t owns, bool all);
 /* "1.2 GB" */
 const char *cmd_bytes(int64_t, char to[24]);

@@ -220,10 +220,13 @@ cmd_moves_unthrottle(const struct cmd_args *a, const struct rk_str *own, uint32_
 {
 	struct cmd_survey s;
 	bool any = false, ok = cmd_survey_take(&s, a);
+	uint32_t moves = 0;
 
+	for (uint32_t i = 0; i < s.moves; i++)
+		moves += !cmd_move_is_automatic(&s.move[i]);
 	if (ok && s.no_moves != NULL)
 		ok = cmd_client_fail(&s.c, RK_UNKNOWN_SERVER_ERROR, "%s", s.no_moves);
-	if (ok && s.moves == 0) {
+	if (ok && moves == 0) {
 		cmd_survey_configs(&s);
 		s.c.give_up_ms = cmd_now_ms() + PATIENCE_MS; /* a change waits for a controller, as a look does not */
 		ok = cmd_survey_unthrottle(&s, own, owns, all, &any);
@@ -231,9 +234,9 @@ cmd_moves_unthrottle(const struct cmd_args *a, const struct rk_str *own, uint32_
 	if (!ok)
 		cmd_fail(a, "a replication throttle may remain: %s. To remove it: rookery cluster balance --cancel %s", s.c.why,
 		    cmd_bootstrap_options(a));
-	else if (s.moves > 0)
+	else if (moves > 0)
 		printf("Reassignments are still in progress (%u), so the throttle remains; run the same command later "
-		    "to remove it.\n", s.moves);
+		    "to remove it.\n", moves);
 	else if (any)
 		puts("The throttle was removed.");
 	cmd_survey_free(&s);
