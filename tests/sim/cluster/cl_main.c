@@ -406,6 +406,7 @@ play(struct cl *cl)
 	cl_snapshots_plan(cl);
 	soak_plan(cl);
 	cl_build(cl);
+	cl_moves_build(cl);
 	cl_boot(cl);
 	(void)!until(cl, SECOND, false);
 	cl_racks_await_brokers(cl);
