@@ -4,7 +4,8 @@ import time
 import pytest
 
 from chart_fixtures import *  # noqa: F401, F403
-from chart_values import OPEN
+from chart_values import OPEN, SMALL
+from control_plane import run
 from load import TOPIC, Load
 from release import ADMIN, TOOLS, Release
 
@@ -102,6 +103,32 @@ def test_controllers(check, api, engine, mode, before, after, tool):
     finish(release, load)
 
 
+def scale(release, count):
+    assert run("kubectl", "scale", "-n", release.namespace, "statefulset/rookery-broker", f"--replicas={count}")[0] == 0
+
+
+def test_stops(check, api, engine):
+    """The grace period has no practical end, so these stops depend on the pod's own judgment."""
+    release = Release(check, api, engine, "stops", {**SMALL, "brokers": {"replicas": 1}, "controllers": {"replicas": 1}})
+    release.apply("install")
+    release.expect("the pod becomes Ready", release.settled)
+    pod = release.pod("broker-0")
+    scale(release, 0)
+    release.expect("scaling to zero stops it", lambda: not pod.sandbox)
+    release.check("without a drain", not pod.logged("leaves the cluster"))
+    scale(release, 1)
+    release.expect("it starts again", lambda: release.pod("broker-0") is not pod and release.settled())
+
+    pod = release.pod("broker-0")
+    hook = ["timeout", "30", *pod.main["lifecycle"]["preStop"]["exec"]["command"]]
+    status, _ = pod.container.run(*hook, env={"KUBERNETES_SERVICE_PORT": "1", "CHART_WAIT_SECONDS": "5"})
+    release.check("without the Kubernetes API, the hook waits and says why", status == 124 and pod.logged("failed with no response"))
+    assert run("helm", "uninstall", "rookery", "-n", release.namespace)[0] == 0
+    release.delete("broker-0")  # as the garbage collector does
+    release.expect("after helm uninstall, the pod stops", lambda: not pod.sandbox and pod.logged("can be stopped"))
+    release.check("although its token was no longer valid", pod.logged("the status 401") or pod.logged("the status 403"))
+
+
 def test_obstacles(check, api, engine):
     """A departure that is refused, one that is called off, and one whose pod is killed."""
     release = Release(check, api, engine, "obstacles", {
@@ -109,7 +136,7 @@ def test_obstacles(check, api, engine):
     load = start(release)
     release.rookery("topics", "--create", "--topic", "wide", "--partitions", "4", "--replication-factor", "4")
     pod = release.pod("broker-3")
-    release.apply("upgrade", brokers={"replicas": 3})
+    scale(release, 3)
     release.expect("a broker that a topic needs says so", lambda: pod.logged("too few brokers would remain"))
     time.sleep(20)
     release.check("and runs for longer than a restart may take", pod.container.running())

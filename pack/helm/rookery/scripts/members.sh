@@ -11,17 +11,29 @@ is_surplus() {
 	[ "${replicas:-0}" != 0 ] && [ "${1##*-}" -ge "$replicas" ]
 }
 
-# is_wanted_again POD: succeeds only on evidence. A long termination can outlast the token, which also gives 401. When
-# the release is removed, this pod loses its name too.
-is_wanted_again() {
+token_has_expired() {
+	local expiry
+	expiry=$(cut -d . -f 2 /chart-api/token | tr _- /+ | base64 -d 2> /dev/null | grep -a -o '"exp":[0-9]*')
+	[ "${expiry#*:}" -le $((EPOCHSECONDS + 300)) ] # the API server's clock may be ahead
+}
+
+# must_retire POD: returns 0 if the pod is surplus, 1 if it is not or its release is gone, and 2 if that is unknown.
+# Removing the release takes away the account and its rights. An API server that starts can deny requests too, but only
+# briefly, and a long termination can outlast the token.
+must_retire() {
 	get_stateful_set "${1%-*}"
+	if [ "$api_status" = 403 ] || { [ "$api_status" = 401 ] && ! token_has_expired; }; then
+		[ $((EPOCHSECONDS - ${denied_since:=$EPOCHSECONDS})) -lt 20 ] || return 1
+		return 2
+	fi
+	denied_since=''
 	case $api_status in
-	200) ! is_surplus "$1" ;;
-	403 | 404) return 0 ;;
-	401) ! is_running "$POD_NAME" ;;
-	*) return 1 ;;
+	200) is_surplus "$1" ;;
+	404) return 1 ;;
+	*) return 2 ;;
 	esac
 }
+is_wanted_again() { must_retire "$1"; [ $? = 1 ]; }
 
 # The addresses of brokers that stay.
 staying_brokers() { grep -m 3 -- '-broker-[0-9]*$' /chart/nodes | sed "s/\$/.$CHART_DOMAIN:$internal_port/" | paste -s -d ,; }
@@ -62,7 +74,7 @@ retire_absent_nodes() {
 	local pod id
 	while sleep 10; do
 		while read -r -u 3 pod id; do
-			if get_stateful_set "${pod%-*}" && is_surplus "$pod" && ! is_running "$pod"; then
+			if must_retire "$pod" && ! is_running "$pod"; then
 				log "The pod $pod was removed: retiring node $id."
 				retire "$pod" "$id" || sleep 30
 			fi
