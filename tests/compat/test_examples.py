@@ -51,6 +51,7 @@ STAND_INS = [
     ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/dist/test_debian.py"),
     ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/test_kubernetes.py"),
     ("kubernetes", "Connect a client|Secure an open cluster", "interop/containers/test_chart_security.py"),
+    ("kubernetes", "Topics, users and ACLs", "interop/containers/test_chart_apply.py"),
     ("kubernetes", "Scaling", "interop/containers/test_chart_scaling.py"),
     ("security", "Manage nodes and certificates", "interop/security/test_renewal.py"),
 ]

@@ -106,6 +106,15 @@ networkPolicy:
 # Secures a cluster that was installed with tls.enabled=false, in three upgrades. See the manual.
 securingStep: 0
 
+apply:
+  # The text of a file for `rookery apply`, with topics, users and ACLs or with Strimzi's manifests. A Job applies it after
+  # each installation and upgrade. Use `--set-file apply.file=kafka.yaml`.
+  file: ""
+  # Names of Secrets with passwords. The file refers to one as `password: {file: /secrets/NAME/KEY}`.
+  secrets: []
+  # More options of the command, such as `--prune=acls,configs`.
+  options: []
+
 rack:
   # Sets broker.rack to a label of the pod's Kubernetes node, and spreads the pods evenly over that label's values.
   # This creates a ClusterRole that allows reading nodes.

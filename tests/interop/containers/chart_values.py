@@ -20,6 +20,7 @@ ROLE = {"eks.amazonaws.com/role-arn": "arn:aws:iam::123456789012:role/rookery"}
 GOOD = {
     "the defaults": {},
     "an open cluster": OPEN,
+    "a file to apply": {"apply": {"file": "topics: []", "secrets": ["a.b"], "options": ["--prune=acls"]}},
     "one node": {**SMALL, "brokers": {"replicas": 1}, "controllers": {"replicas": 1}, "disruptionBudget": {"enabled": False}},
     "an issuer": {**ISSUER, "external": {"enabled": True, "host": "kafka-{id}.example.com"}},
     **{f"securingStep {step}": {"securingStep": step, "external": {**NODE_PORTS, "securedPort": 31000}} for step in (1, 2, 3)},
@@ -63,6 +64,7 @@ BAD = [  # values, and a part of the message
     ({**OPEN, "auth": {"enabled": True}}, "needs tls.enabled"),
     ({**OPEN, "auth": {"secretName": "users"}}, "would not be authenticated"),
     ({**OPEN, "securingStep": 1}, "Remove tls.enabled=false"),
+    ({"apply": {"secrets": ["passwords"]}}, "apply.file is empty"),
     ({"securingStep": 4}, "securingStep"),
     ({"securingStep": 1, "external": NODE_PORTS}, "Set external.securedPort"),
     ({"securingStep": 2, "external": {"enabled": True, "type": "NodePort"}}, "gives full access"),

@@ -14,7 +14,7 @@ from container import GATEWAY, write
 
 CHART = os.path.join(ROOT, "pack/helm/rookery")
 PORT = 6443
-CONTROLLERS = "statefulset,disruption,serviceaccount,root-ca-cert-publisher"
+CONTROLLERS = "statefulset,job,disruption,serviceaccount,root-ca-cert-publisher"
 
 
 def poll(condition, seconds=180):

@@ -40,7 +40,7 @@ class Pod:
         self.kubelet, self.api, self.spec, self.metadata = kubelet, kubelet.api, pod["spec"], pod["metadata"]
         self.name, self.main = self.metadata["name"], self.spec["containers"][0]
         self.path = f"{kubelet.path}/pods/{self.name}"
-        self.node = list(NODES)[int(self.name.rsplit("-", 1)[1]) % len(NODES)]
+        self.node = list(NODES)[int(self.metadata["labels"].get("apps.kubernetes.io/pod-index", 0)) % len(NODES)]
         self.folder = os.path.join(kubelet.folder, f"{self.name}.{next(kubelet.engine.numbers)}")
         self.log = os.path.join(self.folder, "log")
         self.deleted, self.ready, self.probe_output = threading.Event(), False, ""
@@ -62,7 +62,8 @@ class Pod:
         if kind == "configMap":
             return self.api.call("GET", f"{self.kubelet.path}/configmaps/{source['name']}")["data"]
         if kind == "secret":
-            path, keys = f"{self.kubelet.path}/secrets/{source['secretName']}", {item["key"] for item in source.get("items", [])}
+            path = f"{self.kubelet.path}/secrets/{source.get('secretName') or source['name']}"
+            keys = {item["key"] for item in source.get("items", [])}
             # The kubelet starts no container until the Secret has these keys.
             while not keys <= (data := self.api.attempt("GET", path)[1].get("data", {})).keys():
                 time.sleep(0.5)
@@ -97,14 +98,17 @@ class Pod:
         fields = {"metadata.name": self.name, "spec.nodeName": self.node, "status.hostIP": NODES[self.node][0],
                   **{f"metadata.labels['{key}']": value for key, value in self.metadata["labels"].items()}}
         env = {"KUBERNETES_SERVICE_HOST": GATEWAY, "KUBERNETES_SERVICE_PORT": str(PORT)}
-        for variable in container["env"]:
-            value = REFERENCE.sub(lambda m: env.get(m[1], m[0]) if m[1] else "$", variable.get("value", ""))
+
+        def expand(text):
+            return REFERENCE.sub(lambda m: env.get(m[1], m[0]) if m[1] else "$", text)
+        for variable in container.get("env", []):
+            value = expand(variable.get("value", ""))
             source = variable.get("valueFrom")
             env[variable["name"]] = fields[source["fieldRef"]["fieldPath"]] if source else value
         mounts = [(folders[m["name"]], m["mountPath"], m.get("readOnly", False)) for m in container["volumeMounts"]]
         ids = self.spec["securityContext"]
         assert container["securityContext"]["readOnlyRootFilesystem"]
-        return Container(self.sandbox, container["command"], env, mounts, ids["runAsUser"], ids["runAsGroup"], self.log)
+        return Container(self.sandbox, [expand(word) for word in container["command"]], env, mounts, ids["runAsUser"], ids["runAsGroup"], self.log)
 
     # --- life
 
@@ -177,11 +181,21 @@ class Pod:
             self._run()
 
 
+class JobPod(Pod):
+    def live(self):
+        self.api.call("POST", self.path + "/binding", {"metadata": {"name": self.name}, "target": {"name": self.node}})
+        self.sandbox = Sandbox(self.kubelet.engine)
+        status = self._start(self.main, self.sync_volumes()).process.wait()
+        self.sandbox.close()
+        self.api.call("PATCH", self.path + "/status", {"status": {"phase": "Failed" if status else "Succeeded"}})
+
+
 class Kubelet:
     def __init__(self, api, engine, namespace):
         self.api, self.engine, self.namespace = api, engine, namespace
         self.path, self.folder = f"/api/v1/namespaces/{namespace}", os.path.join(engine.folder, namespace)
         self.pods, self.services, self.published, self.problems = {}, [], set(), []
+        self.job_pods = []
         self.unschedulable = set()  # these pods stay Pending
         self.crash = set()  # the next deletion of these pods is a SIGKILL
         self.before_sigterm = lambda pod: None
@@ -201,6 +215,11 @@ class Kubelet:
             event = json.loads(line)
             assert event["type"] != "ERROR", event
             metadata = event["object"]["metadata"]
+            if "job-name" in metadata["labels"]:
+                if event["type"] == "ADDED":
+                    self.job_pods.append(JobPod(self, event["object"]))
+                    background(self._guarded, self.job_pods[-1].live)
+                continue
             if event["type"] == "ADDED":
                 self.services = self.api.call("GET", self.path + "/services")["items"]
                 self._publish_node_ports()

@@ -93,3 +93,34 @@ capabilities: {drop: [ALL]}
 helm.sh/resource-policy: keep
 argocd.argoproj.io/sync-options: Prune=false,Delete=false
 {{- end -}}
+
+{{/* What the nodes' pods and the Job's have in common. Takes the chart's context, and `brokers` or `controllers`. */}}
+{{- define "rookery.podSpec" -}}
+{{- $v := (first .).Values -}}
+{{- $set := last . -}}
+automountServiceAccountToken: false
+# A Service named kafka would otherwise add variables that begin with KAFKA_.
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+  fsGroupChangePolicy: OnRootMismatch
+  {{- range $key, $id := $v.podSecurityContext }}
+  {{ $key }}: {{ int64 $id }}
+  {{- end }}
+{{- with $v.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with $set.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with $set.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with $set.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- end -}}

@@ -62,6 +62,10 @@
 {{- end -}}
 {{- end -}}
 
+{{- if and (or ($v.apply).secrets ($v.apply).options) (not $v.apply.file) -}}
+{{- fail "apply.secrets or apply.options is set, but apply.file is empty. Add --set-file apply.file=FILE, or remove them." -}}
+{{- end -}}
+
 {{- if $v.external.enabled -}}
 {{- if not (or (and $security.auth (has $step (list 0 3))) $v.external.allowUnauthenticated) -}}
 {{- fail (print "external.enabled without authentication gives full access to everyone who can reach the Services. "

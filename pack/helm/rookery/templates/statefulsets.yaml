@@ -64,33 +64,9 @@ spec:
       annotations: {{- merge $annotations $set.podAnnotations | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ $name }}
-      automountServiceAccountToken: false
-      # A Service named kafka would otherwise add variables that begin with KAFKA_.
-      enableServiceLinks: false
       # Ten years, because a drain takes as long as it takes. scripts/pre-stop limits a restart.
       terminationGracePeriodSeconds: 315360000
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile: {type: RuntimeDefault}
-        fsGroupChangePolicy: OnRootMismatch
-        {{- range $key, $id := $v.podSecurityContext }}
-        {{ $key }}: {{ int64 $id }}
-        {{- end }}
-      {{- with $v.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- with $set.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with $set.nodeSelector }}
-      nodeSelector: {{ toJson . }}
-      {{- end }}
-      {{- with $set.tolerations }}
-      tolerations: {{ toJson . }}
-      {{- end }}
+      {{- include "rookery.podSpec" (list $ $set) | nindent 6 }}
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) }}
