@@ -1,4 +1,5 @@
 """Changing `replicas` is the whole job: under load, with `helm upgrade` and with the output of `helm template`."""
+import contextlib
 import time
 
 import pytest
@@ -38,8 +39,12 @@ def watch_departures(release):
     def note(pod):
         name = pod.name.removeprefix("rookery-")
         node = int(name.split("-")[1]) + 1000 * name.startswith("controller")
-        other = "broker-1" if name == "broker-0" else "broker-0"
-        held[name] = sum(node in ids for ids in release.replicas(other)), node in release.voters(other)
+        # Any other broker may be restarting. Only a controller's pod has no broker of its own, and then one of two runs.
+        for broker in [name] if name.startswith("broker") else ["broker-0", "broker-1", "broker-0"]:
+            with contextlib.suppress(RuntimeError):
+                held[name] = sum(node in ids for ids in release.replicas(broker)), node in release.voters(broker)
+                return
+        raise RuntimeError(f"no broker could be asked about {name}")
     release.kubelet.before_sigterm = note
     return held
 
