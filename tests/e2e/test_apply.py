@@ -34,7 +34,7 @@ class Site:
             f"advertised.listeners=PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://{self.sasl}",
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
             "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "super.users=User:ANONYMOUS;User:admin;User:root",
-            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "delegation.token.secret.key=k")
         self.add_password("admin", "admin-secret")
         self.admin = self.profile("admin", "admin-secret")
 
@@ -172,11 +172,12 @@ def test_pruning_access(site, check):
                                        acl("*", "Describe"), acl("nodes", "Read"), acl("ops", "All", cluster), acl("ops", "Read"), acl("broker", "ClusterAction", cluster)])
     site.apply(write("all.yaml", everything), P="p").require()
     before = site.acls()
+    rookery("delegation-tokens --create --max-life-time-period -1 --command-config", site.profile("old", "p")).require()
     write("less.yaml", "users: [{name: app}, {name: ops}, {name: admin}]\nacls:\n" + acl("app", "Read"))
     check.equal("nothing is deleted by default", (site.apply("less.yaml").out, site.acls()), (NOTHING, before))
     check.says("an application may not manage users", site.apply("less.yaml", site.profile("app", "p")), 1, "Describe and DescribeConfigs on the cluster")
     check.says("--prune", site.apply("less.yaml --prune users,acls,configs"), 0, "delete password of old", "quotas of app: remove request_percentage=500",
-               "quotas of old: remove", "User:root is not pruned", "User:broker is not pruned")
+               "quotas of old: remove", "old: 1 delegation tokens have expired", "User:root is not pruned", "User:broker is not pruned")
     check.equal("only the ALLOW ACLs of applications are gone", sorted(set(before) - set(site.acls())), ["User:app ALLOW WRITE t", "User:old ALLOW READ t"])
     check.equal("and one password", [name for name in ("app", "old", "ops", "broker", "root") if not site.logs_in(name, "p")], ["old"])
     check.equal("a second run", site.apply("less.yaml --prune users,acls,configs").out, NOTHING)

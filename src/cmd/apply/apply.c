@@ -269,7 +269,7 @@ read_options(struct run *r)
 
 	if (!cmd_given(a, "file") || a->rest_count > 0)
 		return cmd_fail(a, "put --file before each file or folder, or use --file - for standard input");
-	if (cmd_require(a, "bootstrap-server", NULL) != 0)
+	if (cmd_require(a, "bootstrap-server", (const char *)NULL) != 0)
 		return 1;
 	if (cmd_given(a, "generate-passwords") && !cmd_given(a, "secrets"))
 		return cmd_fail(a, "--generate-passwords requires --secrets, the folder in which they are saved");
