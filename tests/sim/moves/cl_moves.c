@@ -14,6 +14,7 @@
 
 enum { REPAIR_MAX = 120 * SECOND, BALANCE_MAX = 240 * SECOND, UNREGISTER_US = 30 * SECOND };
 enum { REST = 35 * SECOND }; /* longer than the controller waits before it balances, with the delays below */
+enum { RELIEF_MAX = 400 * SECOND }; /* after a relief, a broker waits up to 6 minutes for the space to be freed */
 enum { REPORT_US = 12 * SECOND, PAUSE_MS = 25000, JUMP_MS = 60000 };
 
 bool cl_moves;
@@ -401,9 +402,8 @@ relieve_directory(struct cl *cl, const struct cl_node *n)
 	run_for(cl, REPORT_US);
 	if (paused && v[!dir].replica_bytes > had + had / 10 + v[dir].replica_bytes / 20)
 		cl_fail(cl, "broker %d relieves a directory during a pause", n->id);
-	(void)await_rest(cl);
-	if (mv_percent(v[dir]) > 80 && v[dir].replica_bytes > 0)
-		cl_fail(cl, "directory %u of broker %d stays %.1f%% full", dir, n->id, mv_percent(v[dir]));
+	struct census c = await_rest(cl);
+	AWAIT(RELIEF_MAX, mv_percent(v[dir]) <= 80 || v[dir].replica_bytes == 0, "a full directory is not relieved");
 }
 
 void
