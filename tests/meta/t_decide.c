@@ -104,6 +104,21 @@ START_TEST(the_partition_with_the_fewest_copies_goes_first_and_gets_the_room)
 }
 END_TEST
 
+START_TEST(a_repair_may_crowd_a_rack_if_none_is_given_up)
+{
+	static int32_t before[] = { 0, 1, 2, 3 }, after[4];
+
+	brokers(5, 2);
+	add(0, 1, 2, GB);
+	lose(3);
+	even_part[0] = (struct meta_even_part){ .was = before, .at = after, .had = 4, .want = 4, .bytes = GB,
+		.lost = 1u << 3 };
+	part[0] = (struct meta_survey_part){ .down = 3, .copies = 3 };
+	ck_assert_uint_eq(decide(), 1);
+	ck_assert_int_eq(after[3], 4);
+}
+END_TEST
+
 START_TEST(a_repair_says_why_it_waits)
 {
 	brokers(4, 3);
@@ -337,6 +352,7 @@ main(void)
 	TCase *t = tcase_create("decide");
 
 	tcase_add_test(t, the_partition_with_the_fewest_copies_goes_first_and_gets_the_room);
+	tcase_add_test(t, a_repair_may_crowd_a_rack_if_none_is_given_up);
 	tcase_add_test(t, a_repair_says_why_it_waits);
 	tcase_add_test(t, an_outage_stops_repair_until_brokers_are_unregistered);
 	tcase_add_test(t, a_broker_does_not_get_the_replica_of_its_own_failed_directory);

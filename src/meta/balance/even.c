@@ -119,10 +119,17 @@ crowd_limit(const struct meta_even *e, const struct meta_even_part *p, int32_t s
 	return e->broker[p->at[slot]].rack < 0 ? INT32_MAX : crowd(e, p, slot, p->at[slot]) + 1;
 }
 
+/* For a lost replica. Another copy in a crowded rack is better than none, so only the number of racks must stay. */
+static int32_t
+repair_crowd_limit(const struct meta_even *e, const struct meta_even_part *p, int32_t slot)
+{
+	return crowd_limit(e, p, slot) == 1 ? 1 : INT32_MAX;
+}
+
 bool
 meta_even_keeps_racks(const struct meta_even *e, const struct meta_even_part *p, int32_t slot, int32_t broker)
 {
-	return crowd(e, p, slot, broker) < crowd_limit(e, p, slot);
+	return crowd(e, p, slot, broker) < repair_crowd_limit(e, p, slot);
 }
 
 static bool
@@ -208,7 +215,7 @@ needed(struct search *s, struct meta_even_part *p)
 		if (s->e->broker[p->at[i]].leaving)
 			(void)place(s, p, i, INT32_MAX, false);
 		else if (meta_even_is_lost(p, p->at[i]))
-			(void)place(s, p, i, crowd_limit(s->e, p, i), false);
+			(void)place(s, p, i, repair_crowd_limit(s->e, p, i), false);
 	while (p->len < p->want && place(s, p, p->len, INT32_MAX, false))
 		continue;
 	while (!s->e->only_leaving && part_racks(s, p))

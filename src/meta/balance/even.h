@@ -65,7 +65,7 @@ double meta_even_shift(const struct meta_even *);
 bool meta_even_is_lost(const struct meta_even_part *, int32_t broker);
 /* True if the partition does not have the broker, has not lost it, and does not bar it. */
 bool meta_even_is_new(const struct meta_even_part *, int32_t broker);
-/* True if the broker's rack has no more of the other replicas than the rack of the replica in that place of at. */
+/* True if the partition spans no fewer racks with the broker in that place of at. */
 bool meta_even_keeps_racks(const struct meta_even *, const struct meta_even_part *, int32_t slot, int32_t broker);
 bool meta_even_has(const int32_t *at, int32_t len, int32_t broker);
 /* The space of a broker with these directories. Those on one file system report the same, and count once. So do two
