@@ -1,5 +1,6 @@
 /* t_departed.c - a replica that has left its broker is deleted if the leader has its records, and is kept otherwise. */
 #include <glob.h>
+#include "base/direct/tail.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/core/dirs/departed.h"
 #include "storage/dir/pledge.h"
@@ -147,6 +148,22 @@ START_TEST(a_broker_that_was_down_deletes_it_on_the_leaders_word)
 	run();
 	assert_waits();
 	leader_is_silent = false;
+	run();
+	assert_deleted();
+}
+END_TEST
+
+START_TEST(it_waits_until_the_leader_has_a_follower_in_sync)
+{
+	static const int32_t replicas[] = { 1, 3, 4 };
+
+	other_stop();
+	repair();
+	replicas_are(1, 0, replicas, 3);
+	other_start();
+	run();
+	assert_waits();
+	partition_is(1, 0, 1, replicas, 2, false);
 	run();
 	assert_deleted();
 }
@@ -414,6 +431,70 @@ START_TEST(a_full_disk_postpones_the_rename_and_fails_no_directory)
 }
 END_TEST
 
+static bool
+direct_begin(struct rk_file *f)
+{
+	(void)f;
+	return true;
+}
+
+static void
+direct_submit(struct rk_file *f, uint64_t pos, const struct rk_str *span, uint32_t count, bool direct, rk_done *done,
+    void *arg)
+{
+	(void)f, (void)pos, (void)span, (void)count, (void)direct, (void)done, (void)arg;
+}
+
+static enum rk_err
+direct_wait(struct rk_file *f, bool patient)
+{
+	(void)f, (void)patient;
+	return RK_NO_SPACE;
+}
+
+static void
+direct_end(struct rk_file *f)
+{
+	(void)f;
+}
+
+static const struct rk_world *usual_calls;
+
+static enum rk_err
+write_unless_buffered(struct rk_file *f, uint64_t pos, const void *from, uint32_t len)
+{
+	return f->tail != NULL ? RK_NO_SPACE : usual_calls->file_write(f, pos, from, len);
+}
+
+/* Only a start can take those records from the journal. */
+START_TEST(buffered_records_on_a_full_disk_leave_the_rename_to_the_next_start)
+{
+	static const struct rk_direct direct = { .begin = direct_begin, .submit = direct_submit, .wait = direct_wait,
+		.end = direct_end };
+	struct rk_world full = *(usual_calls = o.w.env.world);
+
+	partition_is(1, 0, 2, only_2, 1, true);
+	other("t", 0)->topic->rules.segment_bytes = 1 << 20;
+	produce(other("t", 0), 1);
+	full.direct = &direct;
+	full.file_write = write_unless_buffered;
+	o.w.env.world = &full;
+	o.w.env.tails = rk_tail_pool_new(&o.w.env, 4 * rk_tail_defaults.batch, &rk_tail_defaults);
+	o.dir->buffers.busy_until_ms = o.dir->buffers.period_end_ms = INT64_MAX;
+	produce(other("t", 0), 1);
+	ck_assert(st_tail_in_use(other("t", 0)->log));
+	leader_loses(15);
+	repair();
+	run();
+	ck_assert(st_dir_failed(o.dir));
+	assert_waits();
+	o.w.env.world = usual_calls;
+	other_crash();
+	run();
+	ck_assert(files("t-0") == 0 && files("t-0.*-stray/*.cut") > 0); /* the saved high watermark is lower */
+}
+END_TEST
+
 static void
 replica_returns(void)
 {
@@ -456,7 +537,8 @@ int
 main(void)
 {
 	const TTest *const all[] = { a_replica_in_step_is_deleted_without_a_request,
-		a_broker_that_was_down_deletes_it_on_the_leaders_word, so_does_one_that_was_cut_off,
+		a_broker_that_was_down_deletes_it_on_the_leaders_word, it_waits_until_the_leader_has_a_follower_in_sync,
+		so_does_one_that_was_cut_off,
 		it_waits_for_a_leader_through_a_stop_and_a_crash, after_a_crash_only_the_records_that_the_leader_lacks_stay,
 		a_full_disk_postpones_setting_those_records_aside, an_unclean_election_that_dropped_records_keeps_it,
 		also_on_a_broker_that_keeps_running, one_that_dropped_nothing_does_not,
@@ -466,7 +548,8 @@ main(void)
 		the_folder_of_an_earlier_topic_is_kept, so_is_one_that_the_manifest_does_not_list,
 		and_one_whose_files_were_replaced, and_an_incomplete_one, a_broken_log_is_left_to_the_next_start,
 		a_full_disk_postpones_the_rename_and_fails_no_directory, a_replica_that_returns_continues_its_closed_log,
-		also_when_the_leader_has_responded, it_goes_with_its_topic };
+		buffered_records_on_a_full_disk_leave_the_rename_to_the_next_start, also_when_the_leader_has_responded,
+		it_goes_with_its_topic };
 
 	return broker_claims("core_departed", all, rk_countof(all), begin, pair_end);
 }

@@ -249,6 +249,8 @@ find_tip(struct departed *x, const struct st_epochs *epochs)
 	return x->tip.epoch >= 0 && x->tip.end > st_log_local_start(log);
 }
 
+/* A leader responds from its list of epochs, without reading its records. An in-sync follower has a second copy.
+ * Waiting for the whole ISR could deadlock two full brokers that each need the other to catch up. */
 static bool
 find_leader(struct departed *x)
 {
@@ -259,7 +261,8 @@ find_leader(struct departed *x)
 
 	rk_arena_init(&arena, ARENA_MAX);
 	meta_view_begin(f->topic->core->image, &view);
-	bool led = meta_partition(&view, f->topic->id, f->index, &arena, &r) && r.leader >= 0;
+	bool led = meta_partition(&view, f->topic->id, f->index, &arena, &r) && r.leader >= 0
+	    && r.isr.len >= rk_min(r.replicas.len, 2);
 	meta_view_end(&view);
 	rk_arena_free(&arena);
 	x->leader = led ? r.leader : -1;

@@ -27,11 +27,10 @@ core_folder_take(struct core_partition *p)
 enum rk_err
 core_folder_set_aside(const struct core_folder *f)
 {
-	if (f->log != NULL
-	    && (core_folder_is_incomplete(f) || (!st_log_broken(f->log) && st_log_unbuffer(f->log) == RK_NO_SPACE)))
+	if (core_folder_is_incomplete(f))
 		st_log_abandon(f->log); /* closing it would fail the directory */
 	else if (f->log != NULL)
-		(void)!st_log_close(f->log);
+		(void)!st_log_close(f->log); /* fails the directory if buffered records cannot be written */
 	core_dirs_tick(f->topic->core);
 	return st_dir_failed(core_folder_dir(f)) ? RK_OK : st_dir_stray(core_folder_dir(f), f->topic->name, f->index);
 }
