@@ -252,6 +252,10 @@ def test_edited_confluent_steps(start, check):
     check("a volume with another ID is refused", edited(CLUSTER_ID="second").refused("belongs to cluster first") and files("v") == before)
     node = edited().ready()
     check("without the variable, the edit fails, and the node has its data", "ensure failed" in node.output() and node.shell(LIST) == "t\n")
+    node = start(CONFLUENT, options=[], host=1, command="""
+        echo 'echo ssl.client.auth=required >> /etc/kafka/kafka.properties' >> /etc/confluent/docker/configure
+        exec /etc/confluent/docker/run""")
+    check("a setting that the node would not read is refused", node.refused("an edit sets ssl.client.auth. Use"))
 
 
 @pytest.fixture
