@@ -9,6 +9,7 @@ import pytest
 
 from command import background, rookery, tool
 from examples import sections
+from proxy import Proxy
 from waiting import until
 
 NOTHING = "Nothing to change.\n"
@@ -70,7 +71,7 @@ def test_manual_and_passwords(site, check):
     file, commands = sections("apply")["Apply a file"]
     write("kafka.yaml", file.text)
     dry, real = (line.partition("#")[0].removeprefix("rookery apply -f") for line in commands.text.splitlines())
-    check.says("a missing variable", site.apply(real), 1, "kafka.yaml, line 8: the variable BILLING_PASSWORD", "nothing was changed")
+    check.says("a missing variable", site.apply(real), 1, "kafka.yaml, line 8: the variable with the password of billing", "nothing was changed")
     runs = [site.apply(dry, BILLING_PASSWORD="first-secret")]
     check.says("the dry run", runs[0], 0, "create topic orders", "5 changes were not applied")
     check.equal("changes nothing", (topics(site.node), site.acls()), ([], []))
@@ -96,6 +97,9 @@ def test_manual_and_passwords(site, check):
     check.says("the caller's own password stays", runs[-1], 1, "self.yaml, line 1", "lock out")
     runs.append(site.apply(write("inline.yaml", "users: [{name: dave, password: inline-secret}]")))
     check.says("an inline password", runs[-1], 1, "{env: VARIABLE}")
+    for source in "env", "file":
+        runs.append(site.apply(write("rendered.yaml", f"users: [{{name: dave, password: {{{source}: rendered-secret}}}}]")))
+        check.says(f"a password in place of {source}", runs[-1], 1, "line 1", "with the password of dave")
     check.equal("no password is printed", [r.text for r in runs if "-secret" in r.text], [])
 
 
@@ -144,6 +148,10 @@ def test_topics(start_node, check):
     check.says("the topic has changed", tool(node, "topics --describe --topic b"), 0, "PartitionCount: 4", "retention.ms=1000")
     check.says("a longer retention needs no consent", apply(shorter.replace("1000", "-1")), 0, "retention.ms=-1 (was 1000)")
 
+    history = "topics: [{name: b, config: {mirror.keep.history: true}}]"
+    apply(history).require()
+    check.says("the end of a mirror's history needs consent", apply(history.replace("true", "false")), 1, "DELETES RECORDS", "--accept-loss")
+
     fewer = "topics: [{name: a, config: {retention.ms: 604800000, cleanup.policy: 'compact, delete'}}]"
     check.says("overrides stay", apply(fewer), 0, "Nothing to change", "stay in effect: 2")
     check.says("until they are pruned", apply(fewer, "--prune configs"), 0, "remove min.cleanable.dirty.ratio=0.5, remove preallocate=false")
@@ -154,7 +162,10 @@ def test_topics(start_node, check):
     check.says("a misspelled name", apply("topics: [{name: a}, {name: bb}]", "--prune topics"), 1, "creates bb and deletes")
     for text in "", "topics: []", "topic: [{name: a}]", "users: [{name: u}]", manifest("KafkaTopic", "a", "{}") + manifest("KafkaTopics", "b", "{}"):
         check.says(f"no pruning with {text!r}", apply(text, "--prune topics"), 1, "nothing was changed")
-    check.says("or with an empty file", apply("topics: [{name: a}]", f"--prune topics -f {write('empty.yaml', '# later')}"), 1, "empty.yaml: --prune is refused")
+    Path("folder").mkdir()
+    for empty in "folder", write("comment.yaml", "# later"), write("none.yaml", "topics: []"), write("list.yaml", "{kind: List, items: []}"):
+        check.says(f"or with {empty}", apply("topics: [{name: a}]", f"--prune topics -f {empty}"), 1, f"{empty}: --prune is refused")
+    check.says("or with empty standard input", tool(node, "apply -f t.yaml -f - --prune topics", input="{}"), 1, "standard input: --prune is refused")
     check.equal("all topics remain", topics(node), sorted(["a", "b", *others]))
     check.equal("--prune topics", apply("topics: [{name: a}]", "--prune topics --keep 'legacy.*'").out,
                 "delete topic b: 4 partitions; DELETES RECORDS: all\nApplied 1 change.\n")
@@ -181,6 +192,8 @@ def test_pruning_access(site, check):
     check.equal("only the ALLOW ACLs of applications are gone", sorted(set(before) - set(site.acls())), ["User:app ALLOW WRITE t", "User:old ALLOW READ t"])
     check.equal("and one password", [name for name in ("app", "old", "ops", "broker", "root") if not site.logs_in(name, "p")], ["old"])
     check.equal("a second run", site.apply("less.yaml --prune users,acls,configs").out, NOTHING)
+    site.apply(write("subject.yaml", "acls:\n" + acl("CN=backup,OU=site ops", "Read"))).require()
+    check.equal("--keep takes commas and spaces as they are", site.apply("less.yaml --prune users --keep 'CN=backup,OU=site ops'").out, NOTHING)
 
 
 def test_strimzi(site, check):
@@ -213,7 +226,44 @@ def test_strimzi(site, check):
     check.equal("a user keeps its password without the Secret", site.apply(options).out, NOTHING)
     write("k8s/b.yaml", manifest("KafkaTopic", "other", "{}", "labels: {strimzi.io/cluster: d}"))
     check.says("two clusters", site.apply(options), 1, "b.yaml, line 4", "--strimzi-cluster")
-    check.equal("one of them", site.apply(f"{options} --strimzi-cluster c").out, NOTHING)
+    check.says("a selection needs labels", site.apply(f"{options} --strimzi-cluster c"), 1, "a.yaml, line 14", "needs the label")
+    ours, misspelled = "labels: {strimzi.io/cluster: prod}", "labels: {strimzi.io/cluster: prdo}"
+    write("two.yaml", "".join(manifest(kind, "new", "{}", label) for kind in ("KafkaTopic", "KafkaUser") for label in (ours, misspelled))
+          + manifest("KafkaTopic", "orders", "{topicName: Orders}", misspelled) + manifest("KafkaUser", "cert", "{authentication: {type: tls}}", misspelled))
+    check.equal("skipped names are not pruned", site.apply("two.yaml --strimzi-cluster prod --prune topics,users").out,
+                "create topic new: default partitions, default replicas\nApplied 1 change.\n")
+    write("nulls.yaml", manifest("KafkaUser", "new", "{template: null}", "creationTimestamp: null") + "status:\n")
+    check.equal("Kubernetes' own fields may be null", site.apply("nulls.yaml").out, NOTHING)
+    write("v6.yaml", "acls: [{principal: 'Group:g', resource: {type: cluster}, operation: All, type: deny, host: '2001:DB8::1'}]")
+    check.says("an address gets the broker's spelling", site.apply("v6.yaml"), 0, "from 2001:db8:0:0:0:0:0:1")
+
+
+def test_later_attempts(start_node, port, check):
+    """A proxy fails the second response about one name: the user's second mechanism, or the topic after its validation."""
+    def respond(frame, _):
+        name = frame[15:20] if frame[13:15] == b"\x02\x06" else None  # the only result, with a name of five bytes
+        if name in responses:
+            responses[name] += 1
+            if responses[name] == 2:
+                at = 20 if name == b"carol" else 36  # a topic's ID precedes its error
+                return frame[:at] + b"\x00\x07" + frame[at + 2:]  # REQUEST_TIMED_OUT
+        return frame.replace(b"\x05late", b"\x05_ate") if responses.get(b"fresh", 2) < 2 else frame
+
+    responses = {}
+    Proxy(("127.0.0.1", port + 2), ("127.0.0.1", port), respond)
+    node = start_node(f"advertised.listeners=PLAINTEXT://127.0.0.1:{port + 2}")
+    apply, env = f"apply -b 127.0.0.1:{port + 2} -f -", {**os.environ, "P": "p"}
+    user = "users: [{name: carol, password: {env: P}, mechanisms: [SCRAM-SHA-256, SCRAM-SHA-512]}]"
+    rookery(apply, input=user + "\ntopics: [{name: late}]", env=env).require()
+
+    responses[b"carol"] = 0
+    rookery(apply, input=user, env=env).require()
+    check("the mechanism that failed is set again", responses[b"carol"] >= 3)
+
+    responses[b"fresh"] = 0
+    check.says("a topic that the first plan did not see", rookery(f"{apply} --prune topics", input="topics: [{name: fresh}]"),
+               1, "not in the plan: delete topic late")
+    check("remains", "late" in topics(node))
 
 
 def test_bad_files(port, check):
@@ -240,6 +290,10 @@ def test_bad_files(port, check):
             (rule + "  operations: [Raed]", 'line 4: unknown operation "Raed"'),
             (rule + "  operation: Read\n  host: example.org", "line 5: host must be"),
             (rule, "line 2: an ACL needs"),
+            *((f"{rule}  operation: Read\n  {field}:", f"line 5: {field} has no value") for field in ("type", "host")),
+            (rule.replace("t}", "t, patternType: ~}") + "  operation: Read", "line 3: patternType has no value"),
+            ("users:\n- name: a\n  acls:", "line 3: acls has no value"), ("topics:", "line 1: topics has no value"),
+            *((rule.replace("User:", kind) + "  operation: Read", "line 2: principal must have") for kind in ("Users:", "group:")),
             (manifest("KafkaTopic", "a", "{replicationFactor: 3}"), 'line 5: unknown field "replicationFactor"'),
             (manifest("KafkaTopic", "a", "{}").replace("kafka.strimzi.io", "platform.confluent.io"), "line 2: unknown apiVersion"),
             ("kind: Service\n" + manifest("KafkaTopic", "a", "{}")[4:], "line 3: kind appears twice"),

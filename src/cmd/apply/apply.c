@@ -33,7 +33,7 @@ static const struct cmd_opt opts[] = {
     {"secrets", CMD_TEXT, 0, 0, 0, "folder", NULL,
 	"Read the Secrets that KafkaUsers refer to, and that the input lacks, from the files FOLDER/SECRET/KEY."},
     {"strimzi-cluster", CMD_TEXT, 0, 0, 0, "name", NULL,
-	"Skip the manifests whose label strimzi.io/cluster has another value."},
+	"Require the label strimzi.io/cluster, and skip the manifests in which it has another value."},
     {"timeout", CMD_INT, 0, 0, 0, "seconds", "60",
 	"How long to wait for a cluster that is starting or makes no progress."},
 };
@@ -59,7 +59,7 @@ struct run {
 	struct cmd_props props;
 	struct cmd_retry retry;
 	int64_t progress_ms;
-	struct rk_set shown; /* the lines of all plans so far */
+	struct rk_set shown; /* the changes of all plans so far, by key_of */
 	bool planned, sent;
 };
 
@@ -76,17 +76,34 @@ print_messages(const struct cmd_args *a, struct cmd_apply_messages *m, const cha
 	m->count = 0;
 }
 
+static const char *
+line_of(struct cmd_apply *s, enum cmd_apply_action action, const struct cmd_apply_change *c)
+{
+	return rk_arena_print(&s->client.arena, "%s %s %s: %s%s%s", words[action].verb, words[action].noun, c->name, c->detail,
+	    c->loss == NULL ? "" : "; DELETES RECORDS: ", c->loss == NULL ? "" : c->loss).at;
+}
+
+/* With the ID, because a topic that has been created again is another topic. */
+static struct rk_str
+key_of(struct cmd_apply *s, const char *line, const struct cmd_apply_change *c)
+{
+	uint64_t id[2];
+
+	memcpy(id, &c->topic_id, sizeof id);
+	return rk_arena_print(&s->client.arena, "%" PRIx64 " %" PRIx64 " %s", id[0], id[1], line);
+}
+
 static void
 print_change(struct run *r, enum cmd_apply_action action, const struct cmd_apply_change *c)
 {
-	struct rk_str line = rk_arena_print(&r->s.client.arena, "%s %s %s: %s%s%s", words[action].verb, words[action].noun,
-	    c->name, c->detail, c->loss == NULL ? "" : "; DELETES RECORDS: ", c->loss == NULL ? "" : c->loss);
+	const char *line = line_of(&r->s, action, c);
+	struct rk_str key = key_of(&r->s, line, c);
 
-	if (rk_set_find(&r->shown, line, 0) != NULL)
+	if (rk_set_find(&r->shown, key, 0) != NULL)
 		return;
-	rk_set_add(&r->shown, rk_arena_str(&r->s.in.arena, line), 0);
+	rk_set_add(&r->shown, rk_arena_str(&r->s.in.arena, key), 0);
 	if (!cmd_out_json())
-		puts(line.at);
+		puts(line);
 	cmd_out_object(NULL);
 	cmd_out_text("action", words[action].verb);
 	cmd_out_text("type", words[action].type);
@@ -133,16 +150,37 @@ print_summary(const struct run *r)
 
 /* --- attempts */
 
-static bool
-make_plan(struct cmd_apply *s)
+/* The guards of refuse_losses judge a whole plan. A later plan is only the rest of it, so it may remove nothing new. */
+static void
+refuse_new_removals(struct run *r)
 {
+	struct cmd_apply *s = &r->s;
+
+	for (enum cmd_apply_action action = 0; action < CMD_APPLY_ACTIONS; action++)
+		for (uint32_t i = 0; i < s->plan[action].count; i++) {
+			const struct cmd_apply_change *c = &s->plan[action].at[i];
+			const char *line = c->removes ? line_of(s, action, c) : NULL;
+			if (line != NULL && rk_set_find(&r->shown, key_of(s, line, c), 0) == NULL)
+				cmd_apply_error(&s->in, c->at, "the cluster changed during the run, and this removal was not in the "
+				    "plan: %s. Check it with --dry-run", line);
+		}
+}
+
+static bool
+make_plan(struct run *r)
+{
+	struct cmd_apply *s = &r->s;
+
 	for (enum cmd_apply_action action = 0; action < CMD_APPLY_ACTIONS; action++)
 		s->plan[action].count = 0;
 	memset(s->kept, 0, sizeof s->kept);
 	s->in.notes.count = 0;
 	cmd_client_forget(&s->client);
-	return cmd_apply_plan_topics(s) && cmd_apply_plan_access(s)
-	    && (!s->client.arena.over || cmd_client_fail(&s->client, RK_NO_MEMORY, "the plan does not fit in memory"));
+	if (!cmd_apply_plan_topics(s) || !cmd_apply_plan_access(s))
+		return false;
+	if (r->sent)
+		refuse_new_removals(r);
+	return !s->client.arena.over || cmd_client_fail(&s->client, RK_NO_MEMORY, "the plan does not fit in memory");
 }
 
 /* A misspelled name looks like one topic to create and one to delete. */
@@ -182,7 +220,7 @@ await_changes(struct run *r)
 {
 	struct cmd_apply *s = &r->s;
 
-	while (make_plan(s)) {
+	while (make_plan(r)) {
 		enum cmd_apply_action action = 0;
 		while (action < CMD_APPLY_ACTIONS && s->plan[action].count == 0)
 			action++;
@@ -205,7 +243,7 @@ attempt(struct run *r)
 	uint32_t accepted = s->accepted;
 
 	s->obstacle = NULL;
-	if (!cmd_client_open_as(&s->client, cmd_text(s->args, "bootstrap-server"), &r->props, false) || !make_plan(s)
+	if (!cmd_client_open_as(&s->client, cmd_text(s->args, "bootstrap-server"), &r->props, false) || !make_plan(r)
 	    || !cmd_apply_send(s, true) || s->obstacle != NULL || s->in.errors.count > 0)
 		return s->in.errors.count > 0;
 	print_plan(r);
@@ -256,7 +294,7 @@ read_prune(struct cmd_apply *s)
 				return cmd_fail(s->args, "--prune takes a list of topics, users, acls and configs, not \"%.100s\"", piece[k]);
 			s->prune[kind] = true;
 		}
-	if (cmd_given(s->args, "keep") && (s->keep = cmd_regex_topics(cmd_text(s->args, "keep"), why, sizeof why)) == NULL)
+	if (cmd_given(s->args, "keep") && (s->keep = cmd_regex_new(cmd_text(s->args, "keep"), why, sizeof why)) == NULL)
 		return cmd_fail(s->args, "--keep is not a regular expression: %s", why);
 	return 0;
 }
@@ -285,7 +323,7 @@ read_options(struct run *r)
 	return 0;
 }
 
-/* An input that lacks a whole kind, or has an empty file, is more likely broken than a request to delete everything. */
+/* An input that lacks a whole kind, or has an empty part, is more likely broken than a request to delete everything. */
 static void
 check_input(struct cmd_apply *s)
 {
@@ -296,7 +334,8 @@ check_input(struct cmd_apply *s)
 		cmd_apply_error(in, (struct cmd_line){0}, "the input declares no topic, user or ACL");
 	for (int kind = 0; kind < CMD_PRUNE_KINDS && in->errors.count == 0; kind++)
 		if (s->prune[kind] && in->empty_file != NULL)
-			cmd_apply_error(in, (struct cmd_line){in->empty_file, 0}, "--prune is refused, because this file is empty");
+			cmd_apply_error(in, (struct cmd_line){in->empty_file, 0}, "--prune is refused, because this input "
+			    "declares nothing; restore its content, or leave it out");
 		else if (s->prune[kind] && declared[kind] == 0)
 			cmd_apply_error(in, (struct cmd_line){0}, "--prune %s is refused, because the input declares none",
 			    prune_kinds[kind]);

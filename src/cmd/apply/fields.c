@@ -1,6 +1,6 @@
 /* fields.c - see fields.h. */
-#include <arpa/inet.h>
 #include <math.h>
+#include "src/access/host.h"
 #include "src/cmd/admin/config_keys.h"
 #include "src/cmd/apply/fields.h"
 #include "src/cmd/suggest.h"
@@ -24,6 +24,14 @@ advice(const char *word, const char *const *words, char *to, size_t size)
 	return to;
 }
 
+/* Kubernetes' tools write null in these. Elsewhere a value was lost, and the default could grant or delete more. */
+static bool
+may_be_null(const char *what, const char *field)
+{
+	return strcmp(what, "metadata") == 0 || strcmp(field, "metadata") == 0 || strcmp(field, "status") == 0
+	    || strcmp(field, "template") == 0;
+}
+
 bool
 cmd_apply_map(struct cmd_apply_input *in, const struct cmd_yaml *v, const char *what, const char *const *fields)
 {
@@ -44,6 +52,8 @@ cmd_apply_map(struct cmd_apply_input *in, const struct cmd_yaml *v, const char *
 		if (*field == NULL && strncmp(key->text, "x-", 2) != 0)
 			cmd_apply_error(in, key->at, "unknown field \"%.100s\" in %s; %s", key->text, what,
 			    advice(key->text, fields, hint, sizeof hint));
+		else if (*field != NULL && v->item[2 * i + 1]->kind == CMD_YAML_NULL && !may_be_null(what, *field))
+			cmd_apply_error(in, key->at, "%s has no value; give it one, or remove the field", *field);
 	}
 	return true;
 }
@@ -292,17 +302,19 @@ read_resource(struct cmd_apply_input *in, const struct cmd_yaml *map, struct acc
 		    "and a prefix needs no *", a->name.at);
 }
 
+/* An authorizer compares a single address as text, so it must have the broker's spelling. */
 static struct rk_str
 read_host(struct cmd_apply_input *in, const struct cmd_yaml *v)
 {
 	const char *host = cmd_apply_text(in, v, "host");
-	struct in6_addr address;
-	char why[256];
+	struct access_host address;
+	char text[ACCESS_HOST_TEXT], why[256];
 
 	if (host == NULL || strcmp(host, "*") == 0)
 		return rk_lit("*");
-	if (strchr(host, '/') != NULL ? !access_range_check(rk_str_of(host), why, sizeof why)
-	    : inet_pton(AF_INET, host, &address) != 1 && inet_pton(AF_INET6, host, &address) != 1)
+	if (access_address_read(rk_str_of(host), &address))
+		return rk_arena_str(&in->arena, (struct rk_str){text, access_host_print(&address, text)});
+	if (strchr(host, '/') == NULL || !access_range_check(rk_str_of(host), why, sizeof why))
 		cmd_apply_error(in, v->at, "host must be \"*\", an IP address or a range such as 10.0.0.0/8, not \"%.100s\"", host);
 	return rk_str_of(host);
 }
@@ -310,10 +322,11 @@ read_host(struct cmd_apply_input *in, const struct cmd_yaml *v)
 static struct rk_str
 read_principal(struct cmd_apply_input *in, const struct cmd_yaml *v)
 {
-	const char *text = cmd_apply_text(in, v, "principal"), *colon = text == NULL ? NULL : strchr(text, ':');
+	const char *text = cmd_apply_text(in, v, "principal");
+	struct rk_str name = rk_str_of(text);
 
-	if (text != NULL && (colon == NULL || colon == text || colon[1] == '\0' || colon[1] == ' '
-	    || (strncasecmp(text, "User:", 5) == 0 && strncmp(text, "User:", 5) != 0)))
+	if (text != NULL && (!(rk_str_skip(&name, rk_lit("User:")) || rk_str_skip(&name, rk_lit("Group:"))) || name.len == 0
+	    || name.at[0] == ' '))
 		cmd_apply_error(in, v->at, "principal must have the form User:NAME or Group:NAME, not \"%.100s\"", text);
 	return rk_str_of(text);
 }

@@ -7,7 +7,8 @@
 
 #define CMD_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-/* True if the value is a map. Reports a repeated key, and each key that is not among the fields (NULL: any). */
+/* True if the value is a map. Reports a repeated key. Unless fields is NULL, it also reports each key that is not
+ * among them, and each field without a value. */
 bool cmd_apply_map(struct cmd_apply_input *, const struct cmd_yaml *, const char *what, const char *const *fields);
 /* The number of items in a list. */
 uint32_t cmd_apply_list(struct cmd_apply_input *, const struct cmd_yaml *, const char *what);

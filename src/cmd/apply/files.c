@@ -6,11 +6,18 @@
 
 enum { FOLDER_DEPTH_MAX = 16 };
 
+static void
+note_if_empty(struct cmd_apply_input *in, const char *name, size_t objects_before)
+{
+	if (in->objects == objects_before && in->empty_file == NULL)
+		in->empty_file = name;
+}
+
 /* Standard input can be a socket, which has no path to open. */
 static void
 load_stream(struct cmd_apply_input *in, FILE *f, const char *name)
 {
-	size_t room = CMD_APPLY_BYTES_MAX - in->bytes;
+	size_t room = CMD_APPLY_BYTES_MAX - in->bytes, before = in->objects;
 	char *bytes = rk_mem_grow(NULL, room + 1);
 	size_t len = fread(bytes, 1, room + 1, f);
 	struct cmd_line at = {name, 0};
@@ -30,6 +37,7 @@ load_stream(struct cmd_apply_input *in, FILE *f, const char *name)
 		rk_mem_put(text);
 	}
 	rk_mem_put(bytes);
+	note_if_empty(in, name, before);
 }
 
 /* A mounted ConfigMap has each file a second time, in a hidden folder. */
@@ -52,6 +60,7 @@ static bool
 load(struct cmd_apply_input *in, const char *path, uint32_t depth)
 {
 	struct cmd_line at = {path, 0};
+	size_t before = in->objects;
 	struct dirent **entry;
 	struct stat st;
 	bool good = true;
@@ -69,6 +78,7 @@ load(struct cmd_apply_input *in, const char *path, uint32_t depth)
 		for (int i = 0; i < count; free(entry[i++]))
 			good = good && load(in, rk_arena_print(&in->arena, "%s%s%s", path, slash, entry[i]->d_name).at, depth + 1);
 		free(entry);
+		note_if_empty(in, path, before);
 	} else if (depth > 0 && !is_document(path)) {
 		cmd_apply_note(in, at, "skipping a file whose name does not end in .yaml, .yml or .json");
 	} else if ((f = fopen(path, "r")) == NULL) {
@@ -89,7 +99,7 @@ cmd_apply_load(struct cmd_apply_input *in, const char *path)
 		load(in, path, 0);
 }
 
-/* --- passwords */
+/* --- passwords. No message quotes env or file, because a template may have put the password itself there. */
 
 static void
 set_password(struct cmd_apply_input *in, struct cmd_apply_user *u, struct rk_str text)
@@ -115,6 +125,9 @@ from_file(struct cmd_apply_input *in, struct cmd_apply_user *u, const char *path
 
 	if (text != NULL)
 		set_password(in, u, (struct rk_str){text, (int32_t)rk_min((int64_t)len, INT32_MAX)});
+	else if (u->file != NULL)
+		cmd_apply_error(in, u->password_at, "cannot read the file with the password of %s: %s", u->name,
+		    errno == EILSEQ ? "it is not UTF-8 text" : strerror(errno));
 	else if (errno != ENOENT || !u->own_secret)
 		cmd_apply_error(in, u->password_at, "cannot read the password of %s: %s", u->name, why);
 	rk_mem_put(text);
@@ -160,8 +173,8 @@ cmd_apply_find_passwords(struct cmd_apply_input *in, const char *secrets)
 		if (u->variable != NULL && getenv(u->variable) != NULL)
 			set_password(in, u, rk_str_of(getenv(u->variable)));
 		else if (u->variable != NULL)
-			cmd_apply_error(in, u->password_at, "the variable %s, with the password of %s, is not set", u->variable,
-			    u->name);
+			cmd_apply_error(in, u->password_at, "the variable with the password of %s is not set; env takes the "
+			    "variable's name, without $", u->name);
 		else if (u->file != NULL)
 			from_file(in, u, beside(&in->arena, u->at.file, u->file));
 		else if (u->secret == NULL || u->secret_key == NULL)

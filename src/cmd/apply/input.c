@@ -14,6 +14,7 @@ cmd_apply_input_init(struct cmd_apply_input *in)
 	in->acl_keys = rk_set_make(&in->arena, 0);
 	in->secret_names = rk_set_make(&in->arena, 0);
 	in->principals = rk_set_make(&in->arena, 0);
+	in->skipped = rk_set_make(&in->arena, 0);
 }
 
 void
@@ -68,8 +69,9 @@ cmd_apply_note(struct cmd_apply_input *in, struct cmd_line at, const char *fmt, 
 }
 
 static bool
-has_room(struct cmd_apply_input *in, struct cmd_line at)
+count_object(struct cmd_apply_input *in, struct cmd_line at)
 {
+	in->objects++;
 	return in->topics + in->users + in->acls < CMD_APPLY_ITEMS_MAX
 	    || cmd_apply_error(in, at, "the input has more than %d topics, users and ACLs; apply it in parts",
 		CMD_APPLY_ITEMS_MAX);
@@ -79,7 +81,7 @@ has_room(struct cmd_apply_input *in, struct cmd_line at)
 void
 cmd_apply_add_topic(struct cmd_apply_input *in, const struct cmd_apply_topic *t)
 {
-	if (!has_room(in, t->at))
+	if (!count_object(in, t->at))
 		return;
 	char *key = (char *)(uintptr_t)rk_arena_str(&in->arena, rk_str_of(t->name)).at;
 	for (char *p = key; (p = strchr(p, '.')) != NULL;)
@@ -103,7 +105,7 @@ cmd_apply_add_topic(struct cmd_apply_input *in, const struct cmd_apply_topic *t)
 void
 cmd_apply_add_user(struct cmd_apply_input *in, const struct cmd_apply_user *u)
 {
-	if (!has_room(in, u->at))
+	if (!count_object(in, u->at))
 		return;
 	const struct rk_set_entry *e = rk_set_add(&in->user_names, rk_str_of(u->name), 0);
 	if (e->times > 1) {
@@ -127,7 +129,7 @@ cmd_apply_acl_key(struct rk_arena *arena, const struct access_acl *a)
 void
 cmd_apply_add_acl(struct cmd_apply_input *in, const struct cmd_apply_acl *a)
 {
-	if (!has_room(in, a->at))
+	if (!count_object(in, a->at))
 		return;
 	struct rk_arena scratch;
 	rk_arena_init(&scratch, SIZE_MAX);

@@ -42,7 +42,7 @@ struct cmd_apply_user {
 	bool own_secret; /* the Secret that Strimzi's operator would generate, which may be missing */
 	const char *password; /* set by cmd_apply_find_passwords; NULL: own_secret is missing */
 	bool password_is_current; /* this run has checked it, or has set it and cannot check it */
-	bool password_was_set;
+	uint8_t mechanisms_set;   /* those for which the controller has accepted the password in this run */
 	struct cmd_apply_settings quotas;
 	bool unmanaged;
 };
@@ -70,7 +70,9 @@ struct cmd_apply_input {
 	struct rk_set principals;    /* of the users and the ACLs; value 1: of an unmanaged user */
 	const char *strimzi_cluster; /* may be set: manifests with the label of another cluster are skipped */
 	const char *first_cluster;
-	const char *empty_file; /* one that has no document */
+	struct rk_set skipped;  /* the topic names and principals of the manifests for other clusters */
+	size_t objects;         /* topics, users, ACLs and Kubernetes objects, with the repeated and the skipped ones */
+	const char *empty_file; /* the first file or folder that added no object */
 	struct cmd_apply_messages errors, notes;
 };
 

@@ -94,6 +94,8 @@ is_protected(const struct cmd_apply *s, const struct state *now, struct rk_str p
 	    && (rk_str_eq(name, now->caller) || rk_str_is(name, NODES) || rk_str_is(name, "*")
 		|| rk_str_is(name, "ANONYMOUS")))
 		return true;
+	if (rk_set_find(&s->in.skipped, principal, 0) != NULL && rk_set_find(&s->in.user_names, name, 0) == NULL)
+		return true;
 	return (value_in(&now->principals, principal) & ADMINISTERS) != 0 || cmd_apply_keeps(s, name);
 }
 
@@ -145,30 +147,36 @@ plan_missing_secret(struct cmd_apply *s, struct cmd_apply_user *u, uint32_t has)
 		    "Add a Secret %s with the key password, or use --secrets FOLDER --generate-passwords", u->name, u->secret);
 }
 
-/* Every mechanism that the user has gets the password, because the old one would otherwise still work. */
+/* Every mechanism that the user has gets the password, because the old one would otherwise still work. One
+ * mechanism tells nothing about the other, because each is set by a request of its own. */
 static bool
 plan_password(struct cmd_apply *s, const struct state *now, struct cmd_apply_user *u)
 {
 	uint32_t has = value_in(&now->passwords, rk_str_of(u->name)), before = s->plan[CMD_SET_PASSWORD].count;
+	uint32_t current = 0;
 	enum verdict v[CMD_SCRAM_512 + 1] = {UNKNOWN};
 
 	if (u->password == NULL) {
 		plan_missing_secret(s, u, has);
 		return true;
 	}
-	for (int m = CMD_SCRAM_256; m <= CMD_SCRAM_512; m++)
-		if ((has & 1u << m) != 0 && (v[m] = try_password(s, u, m)) == UNREACHABLE)
+	for (int m = CMD_SCRAM_256; m <= CMD_SCRAM_512; m++) {
+		if ((has & 1u << m) == 0)
+			continue;
+		if ((v[m] = try_password(s, u, m)) == UNREACHABLE)
 			return false;
-	bool outdated = v[CMD_SCRAM_256] == OUTDATED || v[CMD_SCRAM_512] == OUTDATED;
-	bool current = !outdated && (v[CMD_SCRAM_256] == CURRENT || v[CMD_SCRAM_512] == CURRENT || u->password_was_set);
-	if (!current && (strcmp(u->name, NODES) == 0 || (now->caller_uses_scram && rk_str_is(now->caller, u->name))))
+		if (v[m] == CURRENT || (v[m] == UNKNOWN && (u->mechanisms_set & 1u << m) != 0))
+			current |= 1u << m;
+	}
+	if ((current == 0 || current != has)
+	    && (strcmp(u->name, NODES) == 0 || (now->caller_uses_scram && rk_str_is(now->caller, u->name))))
 		return !cmd_apply_error(&s->in, u->password_at, "setting the password of %s could lock out this command or the "
 		    "nodes; remove the password from the file, or change it with rookery security add-user", u->name);
 	for (int m = CMD_SCRAM_256; m <= CMD_SCRAM_512; m++)
 		if ((has & 1u << m) == 0 && (u->mechanisms & 1u << m) != 0)
 			plan_new_password(s, u, m, "new");
-		else if ((has & 1u << m) != 0 && !current && v[m] != CURRENT)
-			plan_new_password(s, u, m, outdated ? "changed" : "in case it has changed (see --login-config)");
+		else if ((has & ~current & 1u << m) != 0)
+			plan_new_password(s, u, m, v[m] == OUTDATED ? "changed" : "in case it has changed (see --login-config)");
 	u->password_is_current = s->plan[CMD_SET_PASSWORD].count == before;
 	return true;
 }
@@ -257,8 +265,8 @@ plan_undeclared(struct cmd_apply *s, const struct state *now, const struct acces
 	bool first = !rk_set_seen(seen, acl->principal, 0);
 	if (is_protected(s, now, acl->principal)) {
 		if (first)
-			cmd_apply_note(&s->in, (struct cmd_line){0}, "%.*s is not pruned: it matches --keep, or an administrator "
-			    "or a node may depend on it", acl->principal.len, acl->principal.at);
+			cmd_apply_note(&s->in, (struct cmd_line){0}, "%.*s is not pruned: it matches --keep or a skipped manifest, "
+			    "or an administrator or a node may depend on it", acl->principal.len, acl->principal.at);
 		return;
 	}
 	if (named == NULL && first)

@@ -116,24 +116,33 @@ static const struct {
     {"min.compaction.lag.ms", "compact", is_lower, "overwritten ones older than the new min.compaction.lag.ms"},
     {"delete.retention.ms", "compact", is_lower, "tombstones older than the new delete.retention.ms"},
     {"remote.storage.enable", NULL, turns_off, "those in remote storage"},
+    {"mirror.keep.history", NULL, turns_off, "those that the mirror's source no longer has"},
     {"unclean.leader.election.enable", NULL, turns_on, "those that an out-of-sync replica lacks when it is elected"},
 };
+
+/* A broker lists some configs, such as those of mirrors, only if they are set. Null: the value is not known. */
+static struct rk_str
+value_of(const config_list *list, const char *key)
+{
+	const config_state *listed = config_of(list, key);
+	const struct conf_row *row = conf_row_find(CONF_TOPICS, rk_str_of(key));
+
+	return listed != NULL ? listed->value : row != NULL && row->synonym == NULL ? rk_str_of(row->def) : RK_STR_NULL;
+}
 
 /* The default behind a removed override is not known here, so the removal counts as a loss. */
 static const char *
 loss_of(const struct cmd_apply_settings *changed, const config_list *now)
 {
 	const struct cmd_apply_setting *new_policy = cmd_apply_setting(changed, rk_lit("cleanup.policy"));
-	const config_state *old_policy = config_of(now, "cleanup.policy");
-	struct rk_str policy = new_policy != NULL ? rk_str_of(new_policy->value)
-	    : old_policy != NULL ? old_policy->value : RK_STR_NULL;
+	struct rk_str policy = new_policy != NULL ? rk_str_of(new_policy->value) : value_of(now, "cleanup.policy");
 
 	for (size_t i = 0; i < rk_countof(losses); i++) {
 		const struct cmd_apply_setting *c = cmd_apply_setting(changed, rk_str_of(losses[i].key));
-		const config_state *old = config_of(now, losses[i].key);
+		struct rk_str old = value_of(now, losses[i].key);
 		if (c == NULL || (losses[i].policy != NULL && policy.len >= 0 && !has_word(policy, rk_str_of(losses[i].policy))))
 			continue;
-		if (c->value == NULL || old == NULL || old->value.len < 0 || losses[i].loses(rk_str_of(c->value), old->value))
+		if (c->value == NULL || old.len < 0 || losses[i].loses(rk_str_of(c->value), old))
 			return losses[i].loss;
 	}
 	return NULL;
@@ -313,6 +322,10 @@ plan_deletion(struct cmd_apply *s, const topic_state *t)
 	if (rk_set_find(&s->in.topic_names, t->name, 0) != NULL || is_internal(t) || cmd_apply_keeps(s, t->name))
 		return;
 	const char *name = rk_arena_str(a, t->name).at;
+	if (rk_set_find(&s->in.skipped, t->name, 0) != NULL) {
+		cmd_apply_note(&s->in, (struct cmd_line){0}, "%s is not pruned: a skipped manifest has its name", name);
+		return;
+	}
 	if ((t->topic_authorized_operations & 1 << ACCESS_DELETE) == 0)
 		cmd_apply_error(&s->in, (struct cmd_line){0}, "this user may not delete the topic %s, which no file declares; "
 		    "exclude it with --keep", name);

@@ -63,7 +63,6 @@ void
 cmd_apply_read(struct cmd_apply_input *in, const char *file, const char *text, size_t len)
 {
 	const struct cmd_yaml *documents = cmd_yaml_parse(&in->yaml, file, text, len);
-	bool empty = true;
 
 	if (documents == NULL) {
 		cmd_apply_error(in, in->yaml.at, "%s", in->yaml.why);
@@ -73,10 +72,7 @@ cmd_apply_read(struct cmd_apply_input *in, const char *file, const char *text, s
 		const struct cmd_yaml *d = documents->item[i];
 		if (d->kind == CMD_YAML_NULL)
 			continue;
-		empty &= d->count == 0;
 		for (uint32_t k = 0; k < (d->kind == CMD_YAML_LIST ? d->count : 1); k++)
 			read_document(in, d->kind == CMD_YAML_LIST ? d->item[k] : d);
 	}
-	if (empty)
-		in->empty_file = file;
 }

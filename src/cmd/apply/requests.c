@@ -73,7 +73,7 @@ result(const struct page *p, int32_t index, int16_t code, struct rk_str message)
 	if (e == RK_OK) {
 		p->s->accepted += !p->validate_only;
 		if (c->user != NULL)
-			c->user->password_was_set = true;
+			c->user->mechanisms_set |= (uint8_t)(1 << c->mechanism);
 		return;
 	}
 	const char *says = cmd_client_says(p->client, code, message), *similar = NULL;

@@ -86,7 +86,8 @@ is_selected(struct cmd_apply_input *in, const struct cmd_yaml *metadata)
 	const struct cmd_yaml *label = cmd_yaml_get(cmd_yaml_get(metadata, "labels"), "strimzi.io/cluster");
 
 	if (label == NULL)
-		return true;
+		return in->strimzi_cluster == NULL || metadata == NULL
+		    || cmd_apply_error(in, metadata->at, "with --strimzi-cluster, a manifest needs the label strimzi.io/cluster");
 	if (in->strimzi_cluster != NULL)
 		return strcmp(label->text, in->strimzi_cluster) == 0
 		    || cmd_apply_note(in, label->at, "skipping a manifest of the cluster %.100s", label->text);
@@ -97,11 +98,24 @@ is_selected(struct cmd_apply_input *in, const struct cmd_yaml *metadata)
 		"select one with --strimzi-cluster", label->text, in->first_cluster);
 }
 
+/* The label may be misspelled, so the topic or user of a skipped manifest is not pruned. */
+static void
+add_skipped(struct cmd_apply_input *in, const struct cmd_yaml *object, bool is_topic)
+{
+	const struct cmd_yaml *spec = cmd_yaml_get(object, "spec"), *own = cmd_yaml_get(spec, "topicName");
+	const char *name = cmd_yaml_text(cmd_yaml_get(object, "metadata"), "name");
+	bool tls = strncasecmp(cmd_yaml_text(cmd_yaml_get(spec, "authentication"), "type"), "tls", 3) == 0;
+
+	rk_set_add(&in->skipped, is_topic ? rk_str_of(own != NULL ? own->text : name)
+	    : rk_arena_print(&in->arena, "User:%s%s", tls ? "CN=" : "", name), 0);
+}
+
 static void
 read_resource(struct cmd_apply_input *in, const struct cmd_yaml *object, const char *kind)
 {
 	const struct cmd_yaml *metadata = cmd_apply_required(in, object, "metadata");
 	const struct cmd_yaml *annotations = cmd_yaml_get(metadata, "annotations");
+	bool is_topic = strcmp(kind, "KafkaTopic") == 0;
 
 	cmd_apply_choice(in, cmd_yaml_get(object, "apiVersion"), "apiVersion",
 	    CMD_WORDS(GROUP "v1", GROUP "v1beta2", GROUP "v1beta1", GROUP "v1alpha1"));
@@ -109,13 +123,15 @@ read_resource(struct cmd_apply_input *in, const struct cmd_yaml *object, const c
 	cmd_apply_map(in, metadata, "metadata", CMD_WORDS("name", "namespace", "labels", "annotations", "uid",
 	    "resourceVersion", "generation", "generateName", "creationTimestamp", "deletionTimestamp",
 	    "deletionGracePeriodSeconds", "finalizers", "ownerReferences", "managedFields", "selfLink", "clusterName"));
-	if (!is_selected(in, metadata))
+	if (!is_selected(in, metadata)) {
+		add_skipped(in, object, is_topic);
 		return;
+	}
 	bool unmanaged = strcasecmp(cmd_yaml_text(annotations, "strimzi.io/managed"), "false") == 0
 	    || strcasecmp(cmd_yaml_text(annotations, "strimzi.io/pause-reconciliation"), "true") == 0;
 	if (unmanaged)
 		cmd_apply_note(in, annotations->at, "skipping a %s that is paused or not managed", kind);
-	(strcmp(kind, "KafkaTopic") == 0 ? read_topic : read_user)(in, cmd_apply_required(in, metadata, "name"),
+	(is_topic ? read_topic : read_user)(in, cmd_apply_required(in, metadata, "name"),
 	    cmd_yaml_get(object, "spec"), unmanaged);
 }
 
@@ -142,6 +158,7 @@ read_object(struct cmd_apply_input *in, const struct cmd_yaml *object)
 
 	if (kind == NULL)
 		return;
+	in->objects++;
 	if (object->duplicate != NULL) {
 		cmd_apply_error(in, object->duplicate->at, "%.100s appears twice; separate documents with a line ---",
 		    object->duplicate->text);

@@ -13,8 +13,8 @@ def topics(*execute):
 
 def test_manual(engine, check):
     engine.run_health_checks()
-    Path("compose.yaml").write_text(sections("apply")["In a container"][0].text)
-    Path("kafka.yaml").write_text("topics: [{name: orders}]")
+    for name, example in zip(("topics.yaml", "compose.yaml"), sections("apply")["In a container"]):
+        Path(name).write_text(example.text)
     compose = install("docker-compose", "docker-compose"), "-p", "apply"
     Result(*compose, "up", "--wait", "--pull", "never").require()
     check.equal("a healthy container has its topics", topics(*compose, "exec", "kafka"), ["orders"])
