@@ -308,7 +308,7 @@ read_host(struct cmd_apply_input *in, const struct cmd_yaml *v)
 {
 	const char *host = cmd_apply_text(in, v, "host");
 	struct access_host address;
-	char text[ACCESS_HOST_TEXT], why[256];
+	char text[ACCESS_HOST_TEXT] = "", why[256];
 
 	if (host == NULL || strcmp(host, "*") == 0)
 		return rk_lit("*");
