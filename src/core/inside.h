@@ -190,6 +190,17 @@ core_among(const int32_t *at, int32_t len, int32_t id)
 	return false;
 }
 
+/* A reassignment has added that replica and no longer wants it. It keeps its records until the others can do without
+ * them, but copies no more: its disk may be the reason. */
+static inline bool
+core_is_abandoned(const struct kp_partition_record *r, int32_t broker)
+{
+	return !core_among(r->isr.at, r->isr.len, broker)
+	    && !core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, broker)
+	    && core_among(r->adding_replicas.at, r->adding_replicas.len, broker)
+	    && core_among(r->removing_replicas.at, r->removing_replicas.len, broker);
+}
+
 static inline const struct conf_topic *
 core_conf(const struct core_partition *p)
 {

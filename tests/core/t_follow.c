@@ -78,6 +78,21 @@ START_TEST(the_target_of_a_cancelled_move_copies_only_while_it_is_electable)
 }
 END_TEST
 
+START_TEST(delete_records_does_not_wait_for_an_abandoned_target)
+{
+	int64_t low;
+
+	ck_assert_int_eq(copied_after_a_write(), 1);
+	is_added(false);
+	partition_is(1, 0, 1, only_1, 1, false);
+	ck_assert_int_eq(copied_after_a_write(), 1);
+	ck_assert_int_eq(core_delete_records(part("t", 0), 1, &low), RK_OK);
+	st_log_keep_start(part("t", 0)->log);
+	both_pass(2000);
+	ck_assert_int_eq(core_low(part("t", 0)), 1);
+}
+END_TEST
+
 START_TEST(a_follower_forgets_transactions_below_its_high_watermark)
 {
 	struct st_appended done;
@@ -1397,6 +1412,7 @@ main(void)
 {
 	const TTest *const all[] = {what_the_leader_takes_its_follower_has,
 	    the_target_of_a_cancelled_move_copies_only_while_it_is_electable,
+	    delete_records_does_not_wait_for_an_abandoned_target,
 	    an_acknowledgement_waits_for_the_followers_disk, with_write_caching_nobody_waits_for_a_disk,
 	    a_leader_that_becomes_a_follower_tells_only_of_what_its_disk_has,
 	    an_idle_source_names_nothing, who_registers_anew_has_what_it_does_not_name, a_thousand_batches_arrive_in_order,

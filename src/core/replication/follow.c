@@ -191,15 +191,6 @@ choose_source(struct core_follow *f)
 	attach(f, copies ? core_source_copier(home) : home);
 }
 
-/* A reassignment has added this replica and no longer wants it. It keeps its records until the others can do without
- * them, but copies no more: its disk may be the reason. */
-static bool
-is_abandoned(const struct core_follow *f, const struct kp_partition_record *r, int32_t self)
-{
-	return !f->electable && core_among(r->adding_replicas.at, r->adding_replicas.len, self)
-	    && core_among(r->removing_replicas.at, r->removing_replicas.len, self);
-}
-
 void
 core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 {
@@ -229,7 +220,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		core_of(p)->tiering->followed(p, f->electable, -1);
 	if (p->log != NULL) /* an epoch that this node began and never used is no epoch of its records */
 		(void)!core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = st_log_end(p->log) });
-	int32_t leader = is_abandoned(f, r, self) ? -1 : r->leader;
+	int32_t leader = core_is_abandoned(r, self) ? -1 : r->leader;
 	if (f->source != NULL && f->source->broker == leader && f->source->share % core_of(p)->dirs == p->dir
 	    && !core_broken(p)) {
 		if (f->told_epoch != p->leader_epoch && f->state != CORE_ASKS) {

@@ -363,7 +363,7 @@ core_isr_low(const struct core_isr *s, int64_t kept_start)
 	int64_t low = kept_start;
 
 	EACH(s, f)
-		if (f->active || core_isr_electable(f))
+		if ((f->active && !f->abandoned) || core_isr_electable(f))
 			low = rk_min(low, f->start);
 	return low;
 }

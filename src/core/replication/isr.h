@@ -28,6 +28,7 @@ struct core_follower {
 	bool lagging;       /* in the ISR, and found to be silent, or behind for replica.lag.time.max.ms */
 	bool excluded;      /* it cannot make progress, and the ISR can do without it (exclusion.h) */
 	bool lost;          /* the metadata has its replica in the LOST directory, so it could not be elected */
+	bool abandoned;     /* it has stopped fetching (core_is_abandoned) */
 	bool active;        /* its broker is registered, unfenced and not shutting down */
 	int64_t registered; /* its broker's epoch in the metadata; -1: none */
 	int64_t failed;     /* the broker epoch in which its log directory failed; -1: none */

@@ -168,6 +168,7 @@ take_followers(struct core_set *s, const struct kp_partition_record *r, bool new
 		*f = known != NULL ? *known : core_isr_follower(id);
 		f->registered = b == NULL ? -1 : b->epoch;
 		f->active = b != NULL && b->active;
+		f->abandoned = core_is_abandoned(r, id);
 		if (i < r->directories.len)
 			f->dir = r->directories.at[i];
 		f->lost = !meta_directory_online(NULL, 0, f->dir);
