@@ -4,6 +4,7 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/core/dirs/departed.h"
 #include "storage/dir/pledge.h"
+#include "storage/manifest/check.h"
 #include "tests/core/replica_help.h"
 
 enum { BATCHES = 40, RECORDS = 5, ALL = BATCHES * RECORDS };
@@ -347,6 +348,27 @@ START_TEST(a_kafka_leader_proves_nothing)
 }
 END_TEST
 
+START_TEST(nor_does_one_with_a_damaged_segment)
+{
+	stop_repair_start();
+	ck_assert(st_damage_add(part("t", 0)->log,
+	    &(struct st_damage){ .len = 1, .end_offset = RECORDS, .fault = ST_SOUND + 1 }));
+	run();
+	assert_kept();
+}
+END_TEST
+
+START_TEST(nor_one_that_lacks_a_segment)
+{
+	stop_repair_start();
+	shell("rm $leader/t-0/00000000000000000000.log");
+	for (int i = 0; i < BATCHES; i++)
+		(void)st_log_probe(part("t", 0)->log);
+	run();
+	assert_kept();
+}
+END_TEST
+
 START_TEST(the_folder_of_an_earlier_topic_is_kept)
 {
 	other_stop();
@@ -545,6 +567,7 @@ main(void)
 		a_rollback_that_later_elections_have_hidden_keeps_it, so_does_an_epoch_that_was_used_twice,
 		records_that_the_leader_has_deleted_on_purpose_go, records_that_an_unclean_leader_may_never_have_had_stay,
 		a_kafka_controller_may_have_forgotten_such_an_election, a_kafka_leader_proves_nothing,
+		nor_does_one_with_a_damaged_segment, nor_one_that_lacks_a_segment,
 		the_folder_of_an_earlier_topic_is_kept, so_is_one_that_the_manifest_does_not_list,
 		and_one_whose_files_were_replaced, and_an_incomplete_one, a_broken_log_is_left_to_the_next_start,
 		a_full_disk_postpones_the_rename_and_fails_no_directory, a_replica_that_returns_continues_its_closed_log,

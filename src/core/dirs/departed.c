@@ -14,6 +14,7 @@
 #include "src/core/replication/rollback.h"
 #include "storage/dir/deletion.h"
 #include "storage/dir/opening.h"
+#include "storage/integrity/damage.h"
 #include "storage/manifest/check.h"
 
 enum { RETRY_MS = 1000, REQUEST_PARTITIONS = 256, ARENA_MAX = 1 << 20 };
@@ -238,6 +239,13 @@ open_logs(struct departed **all, uint32_t count)
 
 /* --- the comparison */
 
+bool
+core_departed_may_confirm(const struct core_partition *p)
+{
+	return !core_broken(p) && !core_folder_is_incomplete(&(struct core_folder){ p->topic, p->index, p->dir, p->log })
+	    && (p->log == NULL || (st_log_damage(p->log, 0) == NULL && !st_log_has_damaged_end(p->log)));
+}
+
 /* For a loaded log. False: no record is left that the leader could have. */
 static bool
 find_tip(struct departed *x, const struct st_epochs *epochs)
@@ -352,6 +360,8 @@ take_answer(struct core_departures *s, struct departed *x)
 		give_up(x, "the partition's leader may have another history");
 	else if (shared < rk_min(x->high, st_log_end(x->folder.log)) || shared <= st_log_local_start(x->folder.log))
 		give_up(x, "the partition's leader lacks records that it has");
+	else if (!a->intact)
+		give_up(x, "the log of the partition's leader may be damaged");
 	else
 		delete_shared(s, x, shared);
 }
