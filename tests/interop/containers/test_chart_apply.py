@@ -4,7 +4,7 @@ import json
 import pytest
 
 from chart_fixtures import *  # noqa: F401, F403
-from chart_values import OPEN, SMALL
+from chart_values import OPEN, ROLE, SMALL
 from control_plane import run
 from examples import sections
 from raw import Conn
@@ -31,11 +31,14 @@ def applied(release, text):
 
 @pytest.mark.parametrize("tool", TOOLS)
 def test_apply(check, api, engine, tool):
-    release = Release(check, api, engine, f"apply-{tool}", manuals_values(), tool)
+    release = Release(check, api, engine, f"apply-{tool}", {**manuals_values(), "serviceAccount": {"annotations": ROLE}}, tool)
     release.secret("passwords", {"billing": "secret"})
     release.apply("install")
     release.expect("the installation applies the file", applied(release, "Applied "))
     release.check("at the first attempt", len(release.kubelet.job_pods) == 1)
+    account = api.call("GET", f"{release.kubelet.path}/serviceaccounts/{release.kubelet.job_pods[0].spec['serviceAccountName']}")
+    release.check("without the nodes' account or their cloud role",
+                  account["metadata"]["name"] == "rookery-apply" and not ROLE.keys() & account["metadata"].get("annotations", {}).keys())
     billing = login(release.administrator()["ca"].removesuffix(".crt"), "billing", "secret")
     release.check("its user logs in, and sees its topic", partitions(release, billing) == 6)
     first, values = dict(release.kubelet.pods), release.values["apply"]

@@ -3,6 +3,15 @@
 {{- $name := include "rookery.name" . -}}
 {{- $security := include "rookery.security" . | fromYaml -}}
 {{- $generated := eq $security.certificates "generated" -}}
+# The Job needs neither the rights nor the cloud role of the nodes' account.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}-apply
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "rookery.labels" . | nindent 4 }}
+automountServiceAccountToken: false
+---
 # A Secret, because Strimzi's manifests can come with their passwords.
 apiVersion: v1
 kind: Secret
@@ -41,7 +50,7 @@ spec:
         app.kubernetes.io/component: apply
     spec:
       restartPolicy: Never
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ $name }}-apply
       {{- include "rookery.podSpec" (list . $v.brokers) | nindent 6 }}
       containers:
         - name: apply
