@@ -45,7 +45,7 @@ class Pod:
         self.log = os.path.join(self.folder, "log")
         self.deleted, self.ready, self.probe_output = threading.Event(), False, ""
         self.sandbox = self.container = None
-        self.expected_status = 0
+        self.expected_status, self.hook_is_killed = 0, False  # None allows any status
         os.makedirs(self.folder)
         write(self.log, "")
 
@@ -155,7 +155,7 @@ class Pod:
                                   timeout=min(end - time.monotonic(), 7200))
         self.kubelet.before_sigterm(self)
         status = self.container.stop(max(2, end - time.monotonic()))
-        if hook[0] or status != self.expected_status:
+        if bool(hook[0]) != self.hook_is_killed or self.expected_status not in (status, None):
             self.kubelet.problems.append(f"{self.name}: preStop gave {hook}, and the exit status was {status}")
 
     def _run(self):

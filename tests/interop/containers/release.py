@@ -112,6 +112,10 @@ class Release:
         """From now on, new pods with exactly these names are not scheduled."""
         self.kubelet.unschedulable = {"rookery-" + name for name in names}
 
+    def pause_rollout(self, kind, paused=True):
+        self.api.call("PATCH", f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets/rookery-{kind}",
+                      {"spec": {"updateStrategy": {"rollingUpdate": {"partition": 500 * paused}}}})
+
     def delete(self, name, crash=False):
         pod = self.pod(name)
         if crash:

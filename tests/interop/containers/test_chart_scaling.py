@@ -1,12 +1,15 @@
 """Changing `replicas` is the whole job: under load, with `helm upgrade` and with the output of `helm template`."""
+import base64
 import contextlib
+import signal
 import time
 
 import pytest
 
 from chart_fixtures import *  # noqa: F401, F403
 from chart_values import OPEN, SMALL
-from control_plane import run
+from container import write
+from control_plane import poll, run
 from load import TOPIC, Load
 from release import ADMIN, TOOLS, Release
 
@@ -163,3 +166,76 @@ def test_obstacles(check, api, engine):
     release.apply("upgrade", clusterId=None)
     release.expect("and restarts once that is undone", lambda: release.pod("broker-2") is not pod and release.settled())
     finish(release, load)
+
+
+def test_called_off(check, api, engine):
+    release = Release(check, api, engine, "called-off", {**OPEN, "brokers": {"replicas": 5}})
+    release.apply("install")
+    release.expect("all pods become Ready", release.settled)
+    release.rookery("topics", "--create", "--topic", "wide", "--partitions", "5", "--replication-factor", "5")
+    pods, stops = [release.pod(f"broker-{i}") for i in (3, 4)], []
+    release.kubelet.before_sigterm = lambda pod: stops.append(
+        (pod.name, all(other.ready for other in release.kubelet.pods.values() if other is not pod)))
+    release.apply("upgrade", brokers={"replicas": 3})
+    release.expect("two brokers cannot leave", lambda: pods[0].logged("has left the cluster") and pods[1].logged("cannot leave yet"))
+    release.apply("upgrade", brokers={"replicas": 5})
+    release.expect("with the earlier value, both restart", lambda: len(stops) == 2 and release.settled())
+    release.check("one at a time", stops == [("rookery-broker-4", True), ("rookery-broker-3", True)], stops)
+
+    def is_cordoned():
+        return "cordoned.log.dirs=*" in release.rookery("configs", "--describe", "--broker", "3")
+    release.rookery("topics", "--delete", "--topic", "wide")
+    pod, above = release.pod("broker-3"), release.pod("broker-4")
+    release.kubelet.before_sigterm = lambda stopping: stopping is above and poll(lambda: not pod.container.running())
+    scale(release, 3)
+    release.expect("a broker that waits for its turn to leave is cordoned", is_cordoned)
+    pod.hook_is_killed, pod.expected_status = True, None
+    pod.container.signal(signal.SIGKILL)
+    scale(release, 5)
+    release.expect("with the earlier value, it returns", lambda: release.pod("broker-3") is not pod and release.settled())
+    release.check("without the cordon", not is_cordoned())
+    release.remove()
+
+
+def test_fewer_voters_while_two_are_down(check, api, engine):
+    release = Release(check, api, engine, "voters-down", {
+        **OPEN, **SMALL, "mode": "separate", "brokers": {"replicas": 1}, "controllers": {"replicas": 5}})
+    release.apply("install")
+    release.expect("all pods become Ready", release.settled)
+    release.hold("controller-3", "controller-4")
+    for name in "controller-3", "controller-4":
+        release.delete(name, crash=True)
+    # The first broker retires the two. Its rollout is paused, so it does that with the earlier values.
+    release.pause_rollout("broker")
+    voters = []
+    release.kubelet.before_sigterm = lambda pod: voters.append(len(release.voters()))
+    release.apply("upgrade", controllers={"replicas": 3})
+    release.expect("the first controller stops", lambda: voters)
+    release.check("when the two had left the quorum", voters[0] == 3, voters)
+    release.kubelet.before_sigterm = lambda pod: None
+    release.pause_rollout("broker", False)
+    release.expect("the update completes", release.settled, 400)
+    release.remove()
+
+
+def test_held_pod(check, api, engine):
+    """The two ways in which a pod that is held for a refused value ends without that value being restored."""
+    release = Release(check, api, engine, "held", {**OPEN, **SMALL, "brokers": {"replicas": 1}, "controllers": {"replicas": 1}})
+    release.apply("install")
+
+    def expire_token(pod):
+        write(pod.folder + "/api/token", "e30." + base64.urlsafe_b64encode(b'{"exp":1000}').decode() + ".e30")
+
+    def kill(pod):
+        pod.hook_is_killed = True
+        pod.container.run("bash", "-c", "kill 1")
+    for what, end in ("its token expires", expire_token), ("the manual's command", kill):
+        release.expect("the pod becomes Ready", release.settled)
+        pod = release.pod("broker-0")
+        api.call("PATCH", "/apis/apps/v1/namespaces/held/statefulsets/rookery-broker", {"metadata": {"annotations": {"rookery/mode": "separate"}}})
+        release.delete("broker-0")
+        release.expect("it is held", lambda: pod.logged("mode cannot change"))
+        end(pod)
+        release.expect(f"{what}: it stops cleanly", lambda: release.pod("broker-0") is not pod)
+    release.expect("the pod becomes Ready", release.settled)
+    release.remove()

@@ -9,9 +9,9 @@ import pytest
 
 import ways
 from chart_fixtures import *  # noqa: F401, F403
-from chart_values import ISSUER, NODE_PORTS, OPEN, define_resource
+from chart_values import ISSUER, NODE_PORTS, OPEN, SMALL, define_resource
 from container import Container, Sandbox
-from control_plane import CHART, make_certificate, previous_chart, run
+from control_plane import CHART, make_certificate, poll, previous_chart, run
 from load import TOPIC, Load
 from raw import Closed, Conn
 from release import TOOLS, Release, login
@@ -58,7 +58,8 @@ def check_rights(release):
     account = f"--as=system:serviceaccount:{release.namespace}:rookery"
     rows = run("kubectl", "auth", "can-i", "--list", "--no-headers", "-n", release.namespace, account)[1].splitlines()
     rights = sorted(" ".join(row.split()) for row in rows if not row.startswith((" ", "selfsubject")))
-    release.check("the pods may only read their StatefulSets and fill their Secrets", rights == [
+    release.check("the pods may only read their StatefulSets and each other, and fill their Secrets", rights == [
+        *(f"pods [] [rookery-broker-{i}] [get]" for i in range(3)),
         "secrets [] [rookery-admin] [get patch]", "secrets [] [rookery-ca] [get patch]",
         "statefulsets.apps [] [rookery-broker] [get]", "statefulsets.apps [] [rookery-controller] [get]"], rights)
 
@@ -238,4 +239,52 @@ def test_securing(check, api, engine, tool):
     release.check("the NetworkPolicy opens only the client ports", reachable_ports(release) == [9092, 9096] + [9095, 9099] * outside)
     error = release.helm("upgrade", securingStep=None)
     release.check("the value cannot be dropped", ("cannot go from 3 to 0" if tool == "helm" else "is invalid: spec") in error, error[-160:])
+    release.remove()
+
+
+ONE_OF_EACH = {**SMALL, "brokers": {"replicas": 1}, "controllers": {"replicas": 1}}
+
+
+@pytest.mark.parametrize("first, second, third", [(1, 2, 3), (3, 2, 1)], ids=["up", "down"])
+def test_steps_of_two_sets(check, api, engine, first, second, third):
+    """The brokers' rollout is paused, so the controllers are a step ahead."""
+    release = Release(check, api, engine, f"steps-{first}", {**ONE_OF_EACH, "mode": "separate", "securingStep": first})
+    release.apply("install")
+    release.expect("both pods become Ready", release.settled)
+    release.pause_rollout("broker")
+    old, broker = release.pod("controller-0"), release.pod("broker-0")
+    release.apply("upgrade", securingStep=second)
+    release.expect("the controller takes a step", lambda: release.pod("controller-0") is not old and release.pod("controller-0").ready)
+    pod = release.pod("controller-0")
+    release.apply("upgrade", securingStep=third)
+    release.expect("but no second one", lambda: pod.logged(f"cannot go from {first} to {third} at once, and rookery-broker-0 has {first}"))
+    release.check("and both keep running", pod.container.running() and broker.container.running())
+    release.apply("upgrade", securingStep=second)
+    release.pause_rollout("broker", False)
+    release.expect("with the earlier value, the rollout completes", lambda: release.pod("broker-0") is not broker and release.settled())
+    release.remove()
+
+
+def test_kept_volumes(check, api, engine):
+    release = Release(check, api, engine, "kept-volumes", {**ONE_OF_EACH, "securingStep": 3})
+
+    def reinstall(**changes):
+        release.remove()
+        assert run("helm", "uninstall", "rookery", "-n", release.namespace)[0] == 0
+        release.apply("install", **changes)
+    release.apply("install")
+    release.expect("the pod becomes Ready", release.settled)
+    release.create_topic()
+    reinstall(securingStep=None)
+    problems = poll(lambda: release.kubelet.problems)
+    release.check("without securingStep, the pod exits and names the value", len(problems) == 1 and "exited" in problems[0]
+                  and release.pod("broker-0").logged("install again with securingStep=3"), problems)
+    problems.clear()
+    reinstall(securingStep=3)
+    release.expect("with the value, it starts", release.settled)
+    for changes in {"securingStep": 2}, {"securingStep": 1}, {"securingStep": None, **OPEN}:
+        pod = release.pod("broker-0")
+        release.apply("upgrade", **changes)
+        release.expect(f"it goes back with {changes}", lambda: release.pod("broker-0") is not pod and release.settled())
+    release.check("the cluster is open, and has its topic", answers(release, 9092, PLAIN) and TOPIC in release.rookery("topics", "--list"))
     release.remove()

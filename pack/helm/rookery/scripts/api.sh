@@ -27,6 +27,7 @@ api_field() {
 }
 
 get_stateful_set() { api GET "/apis/apps/v1/namespaces/$CHART_NAMESPACE/statefulsets/$1"; }
+get_pod() { api GET "/api/v1/namespaces/$CHART_NAMESPACE/pods/$1"; }
 get_secret() { api GET "/api/v1/namespaces/$CHART_NAMESPACE/secrets/$1"; }
 secret_value() { api_field data "$1" | base64 -d; }
 

@@ -12,11 +12,15 @@ prefix=${POD_NAME%-*-*}
 log_dir=/var/lib/kafka/data/log # a sub-directory, so that lost+found is not in it
 admin_config=/tmp/admin.properties
 users_applied=/tmp/users-applied
+cordoned=${log_dir%/*}/cordoned # the node began to leave the cluster, and may still have that cordon
 
 # From securingStep 2, nodes use the second set of listeners, whose ports are higher by four.
 step=${CHART_SECURING_STEP:-0}
 controller_port=$((step < 2 ? 9093 : 9097))
 internal_port=$((controller_port + 1))
+
+# are_adjacent STEP STEP: whether nodes with these values of securingStep can connect to each other.
+are_adjacent() { [ $((($1 - $2) ** 2)) -le 1 ]; }
 
 is_broker() { [ "$CHART_BROKER" = true ]; }
 is_controller() { [ "$ordinal" -lt "$CHART_VOTERS_IN_SET" ]; }
@@ -40,6 +44,7 @@ http_get() {
 	[[ $response == HTTP/1.?\ 200* ]]
 }
 is_ready() { http_get 127.0.0.1 /health/ready > /dev/null; }
+serves() { http_get "$1.$CHART_DOMAIN" /health/ready > /dev/null; }
 is_running() { http_get "$1.$CHART_DOMAIN" /health/live > /dev/null; }
 
 # ask_broker COMMAND ARGUMENT...: runs a rookery command against this pod's broker, with the node's own identity.

@@ -37,8 +37,8 @@ is_wanted_again() { must_retire "$1"; [ $? = 1 ]; }
 
 # The addresses of brokers that stay.
 staying_brokers() { grep -m 3 -- '-broker-[0-9]*$' /chart/nodes | sed "s/\$/.$CHART_DOMAIN:$internal_port/" | paste -s -d ,; }
-ask_cluster() { timeout 30 rookery "$@" --bootstrap-server "$(staying_brokers)" --command-config "$admin_config"; }
-uncordon() { ask_cluster configs --alter --broker "$1" --delete-config cordoned.log.dirs; }
+
+uncordon() { ask_broker configs --alter --broker "$node_id" --delete-config cordoned.log.dirs && rm -f "$cordoned"; }
 
 # retire POD ID OPTION...: runs rookery cluster retire until it ends, or /tmp/retired appears, or the pod is wanted
 # again. Succeeds in the first case if the command did, and in the second.
@@ -58,16 +58,15 @@ retire() {
 	wait $job
 }
 
-# Prints the pod and the ID of each broker that is fenced, and of each separate controller that the values do not have.
-absent_nodes() {
+# Prints the pod and the ID of each broker that is fenced, and of each separate controller.
+candidates() {
 	local pods='$2 == (pod = set "-" ($1 - first)) "." domain'
 	ask_broker cluster list-endpoints --include-fenced-brokers |
 		awk -v set="$prefix-broker" -v first=0 -v domain="$CHART_DOMAIN" "$pods"' && $5 == "fenced" { print pod, $1 }'
 	[ "$CHART_VOTERS_IN_SET" = 0 ] || return 0
 	timeout 10 rookery cluster list-endpoints --bootstrap-controller "$prefix-controller-0.$CHART_DOMAIN:$controller_port" \
 		--command-config "$admin_config" |
-		awk -v set="$prefix-controller" -v first=1000 -v domain="$CHART_DOMAIN" -v voters="$CHART_VOTERS" \
-			"$pods"' && $1 >= first + voters { print pod, $1 }'
+		awk -v set="$prefix-controller" -v first=1000 -v domain="$CHART_DOMAIN" "$pods"' { print pod, $1 }'
 } 2> /dev/null
 
 retire_absent_nodes() {
@@ -78,7 +77,7 @@ retire_absent_nodes() {
 				log "The pod $pod was removed: retiring node $id."
 				retire "$pod" "$id" || sleep 30
 			fi
-		done 3< <(absent_nodes)
+		done 3< <(candidates)
 	done
 }
 

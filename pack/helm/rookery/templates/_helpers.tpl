@@ -67,6 +67,15 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 broker{{ if eq .Values.mode "separate" }} controller{{ end }}
 {{- end -}}
 
+{{/* The names of all nodes' pods, one on each line. */}}
+{{- define "rookery.pods" -}}
+{{- range $component := include "rookery.components" . | splitList " " | reverse }}
+{{- range until (int (index $.Values (print $component "s")).replicas) }}
+{{ include "rookery.name" $ }}-{{ $component }}-{{ . }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
 {{- define "rookery.image" -}}
 {{- printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote -}}
 {{- end -}}

@@ -13,9 +13,5 @@ data:
   securingStep: {{ int .Values.securingStep | quote }}
   # All pods. The list is not in the pod template, so that adding a broker restarts no other pod.
   nodes: |
-    {{- range $component := include "rookery.components" . | splitList " " | reverse }}
-    {{- range until (int (index $.Values (print $component "s")).replicas) }}
-    {{ $name }}-{{ $component }}-{{ . }}
-    {{- end }}
-    {{- end }}
+    {{- include "rookery.pods" . | trim | nindent 4 }}
   {{- (.Files.Glob "scripts/*").AsConfig | nindent 2 }}

@@ -10,7 +10,7 @@ metadata:
   {{- end }}
 automountServiceAccountToken: false
 ---
-# A pod learns from its StatefulSet why it ends. The pods also fill the Secrets of secrets.yaml.
+# A pod learns from its StatefulSet why it ends, and from the other pods when it may. The pods also fill the Secrets of secrets.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -19,6 +19,7 @@ metadata:
   labels: {{- include "rookery.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}-broker, {{ $name }}-controller], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ include "rookery.pods" . | trim | splitList "\n" | toJson }}, verbs: [get]}
   {{- with include "rookery.generatedSecrets" . | fromYamlArray }}
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson . }}, verbs: [get, patch]}
   {{- end }}

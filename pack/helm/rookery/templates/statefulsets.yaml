@@ -53,6 +53,7 @@ spec:
       {{- $labels := $security.networkPolicy | ternary (dict "rookery/network-policy" "true") (dict) }}
       labels: {{- merge $labels $fixedSelector $set.podLabels | toYaml | nindent 8 }}
       {{- $annotations := dict "checksum/scripts" (($.Files.Glob "scripts/*").AsConfig | sha256sum) }}
+      {{- $_ := set $annotations "rookery/securing-step" (toString $step) }}
       {{- /* Webhooks read the account's annotations only when a pod is created. */}}
       {{- with ($v.serviceAccount).annotations }}
       {{- $_ := set $annotations "checksum/service-account" (toJson . | sha256sum) }}
