@@ -70,8 +70,10 @@ def topics(node):
 def test_manual_and_passwords(site, check):
     file, commands = sections("apply")["Apply a file"]
     write("kafka.yaml", file.text)
-    dry, real = (line.partition("#")[0].removeprefix("rookery apply -f") for line in commands.text.splitlines())
-    check.says("a missing variable", site.apply(real), 1, "kafka.yaml, line 8: the variable with the password of billing", "nothing was changed")
+    export, *lines = commands.text.splitlines()
+    check("the manual exports the variable", export.startswith("export BILLING_PASSWORD="))
+    dry, real = (line.partition("#")[0].removeprefix(f"rookery apply --command-config {site.admin} -f") for line in lines)
+    check.says("a missing variable", site.apply(real), 1, "kafka.yaml, line 8: the variable with the password of billing", "export it", "nothing was changed")
     runs = [site.apply(dry, BILLING_PASSWORD="first-secret")]
     check.says("the dry run", runs[0], 0, "create topic orders", "5 changes were not applied")
     check.equal("changes nothing", (topics(site.node), site.acls()), ([], []))
@@ -97,9 +99,9 @@ def test_manual_and_passwords(site, check):
     check.says("the caller's own password stays", runs[-1], 1, "self.yaml, line 1", "lock out")
     runs.append(site.apply(write("inline.yaml", "users: [{name: dave, password: inline-secret}]")))
     check.says("an inline password", runs[-1], 1, "{env: VARIABLE}")
-    for source in "env", "file":
+    for source, advice in ("env", "export it"), ("file", "folder of the YAML file"):
         runs.append(site.apply(write("rendered.yaml", f"users: [{{name: dave, password: {{{source}: rendered-secret}}}}]")))
-        check.says(f"a password in place of {source}", runs[-1], 1, "line 1", "with the password of dave")
+        check.says(f"a password in place of {source}", runs[-1], 1, "line 1", "with the password of dave", advice)
     check.equal("no password is printed", [r.text for r in runs if "-secret" in r.text], [])
 
 
@@ -134,6 +136,9 @@ def test_topics(start_node, check):
               retension.ms: 1
         """), 1, "line 4: topic a has 2 partitions", "line 5: topic a has a replication factor of 1", "line 9: b: Invalid value soon",
         "line 12: c: Unknown topic config name: retension.ms; did you mean retention.ms?", "nothing was changed")
+    for config, advice in [*((f"{key}: 1", "did you mean retention.ms? It counts milliseconds") for key in ("retention.hours", "log.retention.ms", "log.retention.hours")),
+                           ("retention.ms: 7d", "use milliseconds")]:
+        check.says(config, apply(f"topics: [{{name: b, config: {{{config}}}}}]"), 1, advice)
     check.says("too few brokers", apply("topics:\n- name: new\n- name: wide\n  replicas: 3", "--timeout 1"), 1, "t.yaml, line 4: wide:", "--timeout")
     check.says("no authorizer", apply("topics: [{name: new}]\nacls: [{principal: 'User:a', resource: {type: cluster}, operation: All}]"),
                1, "line 2: ACLs need an authorizer")
@@ -153,9 +158,15 @@ def test_topics(start_node, check):
     check.says("the end of a mirror's history needs consent", apply(history.replace("true", "false")), 1, "DELETES RECORDS", "--accept-loss")
 
     fewer = "topics: [{name: a, config: {retention.ms: 604800000, cleanup.policy: 'compact, delete'}}]"
-    check.says("overrides stay", apply(fewer), 0, "Nothing to change", "stay in effect: 2")
+    check.says("overrides stay", apply(fewer), 0, "Nothing to change", "quotas that the files do not list remain: 2 (of a)", "topics that the files do not list remain: 1 (b)")
     check.says("until they are pruned", apply(fewer, "--prune configs"), 0, "remove min.cleanable.dirty.ratio=0.5, remove preallocate=false")
-    check.says("pruning a retention needs consent", apply("topics: [{name: b}]", "--prune configs"), 1, "DELETES RECORDS")
+    check.says("pruning a retention needs consent", apply("topics: [{name: b}]", "--prune configs"), 1, "MAY DELETE RECORDS", "--accept-loss")
+    limited, unlimited = "topics: [{name: b, config: {retention.ms: -1, retention.bytes: 1G}}]", "topics: [{name: b, config: {retention.ms: -1}}]"
+    apply(limited, "--accept-loss").require()
+    check.equal("unless the default keeps more", apply(unlimited, "--prune configs --dry-run").out,
+                "alter topic b: remove retention.bytes=1000000000\nDry run: 1 change was not applied.\n")
+    tool(node, "configs --alter --entity-type brokers --entity-default --add-config log.retention.bytes=1000000").require()
+    check("a lower default needs consent", until(lambda: apply(unlimited, "--prune configs --dry-run").has(1, "; DELETES RECORDS"), 60))
 
     others = ["_schemas", "app-store-changelog", "connect-offsets", "legacy.1"]
     apply(json.dumps({"topics": [{"name": name} for name in others]})).require()
@@ -166,6 +177,8 @@ def test_topics(start_node, check):
     for empty in "folder", write("comment.yaml", "# later"), write("none.yaml", "topics: []"), write("list.yaml", "{kind: List, items: []}"):
         check.says(f"or with {empty}", apply("topics: [{name: a}]", f"--prune topics -f {empty}"), 1, f"{empty}: --prune is refused")
     check.says("or with empty standard input", tool(node, "apply -f t.yaml -f - --prune topics", input="{}"), 1, "standard input: --prune is refused")
+    for keep in "'legacy-*'", "b,legacy.1":
+        check.says(f"or with --keep {keep}", apply("topics: [{name: a}]", f"--prune topics --keep {keep}"), 1, "matches no name", "my-.*", "a|b")
     check.equal("all topics remain", topics(node), sorted(["a", "b", *others]))
     check.equal("--prune topics", apply("topics: [{name: a}]", "--prune topics --keep 'legacy.*'").out,
                 "delete topic b: 4 partitions; DELETES RECORDS: all\nApplied 1 change.\n")
@@ -186,6 +199,8 @@ def test_pruning_access(site, check):
     rookery("delegation-tokens --create --max-life-time-period -1 --command-config", site.profile("old", "p")).require()
     write("less.yaml", "users: [{name: app}, {name: ops}, {name: admin}]\nacls:\n" + acl("app", "Read"))
     check.equal("nothing is deleted by default", (site.apply("less.yaml").out, site.acls()), (NOTHING, before))
+    check.says("but it is named", site.apply("less.yaml"), 0, "users that the files do not list remain: 1 (old)", "ACLs that the files do not list remain")
+    check.says("a --keep without a match", site.apply("less.yaml --prune users --keep 'ol*,x'"), 1, "matches no name", "nothing was changed")
     check.says("an application may not manage users", site.apply("less.yaml", site.profile("app", "p")), 1, "Describe and DescribeConfigs on the cluster")
     check.says("--prune", site.apply("less.yaml --prune users,acls,configs"), 0, "delete password of old", "quotas of app: remove request_percentage=500",
                "quotas of old: remove", "old: 1 delegation tokens have expired", "User:root is not pruned", "User:broker is not pruned")
@@ -223,7 +238,9 @@ def test_strimzi(site, check):
     check.equal("only the owner can read the generated one", generated.stat().st_mode & 0o777, 0o600)
     check.equal("a second run", site.apply(options).out, NOTHING)
     generated.unlink()
-    check.equal("a user keeps its password without the Secret", site.apply(options).out, NOTHING)
+    check.says("a user keeps its password without the Secret", site.apply(options), 0, "Nothing to change", "password of generated is unchanged", f"no file {generated}")
+    write("one.yaml", manifest("KafkaUser", "generated", "{authentication: {type: scram-sha-512}}"))
+    check.says("a misspelled folder", site.apply("one.yaml --secrets secrest"), 1, "--secrets folder secrest: No such file")
     write("k8s/b.yaml", manifest("KafkaTopic", "other", "{}", "labels: {strimzi.io/cluster: d}"))
     check.says("two clusters", site.apply(options), 1, "b.yaml, line 4", "--strimzi-cluster")
     check.says("a selection needs labels", site.apply(f"{options} --strimzi-cluster c"), 1, "a.yaml, line 14", "needs the label")
@@ -236,6 +253,28 @@ def test_strimzi(site, check):
     check.equal("Kubernetes' own fields may be null", site.apply("nulls.yaml").out, NOTHING)
     write("v6.yaml", "acls: [{principal: 'Group:g', resource: {type: cluster}, operation: All, type: deny, host: '2001:DB8::1'}]")
     check.says("an address gets the broker's spelling", site.apply("v6.yaml"), 0, "from 2001:db8:0:0:0:0:0:1")
+
+
+def test_generated_password_replaces_none(site, check):
+    site.add_password("legacy", "p", "SCRAM-SHA-256")
+    write("u.yaml", manifest("KafkaUser", "legacy", "{authentication: {type: scram-sha-512}}"))
+    check.says("a user with only SCRAM-SHA-256", site.apply("u.yaml --secrets secrets --generate-passwords"), 1, "only for SCRAM-SHA-256", "nothing was changed")
+
+
+def test_strimzi_users_that_leave_scram(site, check):
+    rights = "authorization: {type: simple, acls: [{resource: {type: topic, name: t}, operation: Read}]}"
+    names = "cert", "bare", "none", "kept", "twice"
+    site.apply(write("before.yaml", "users:\n" + "".join(f"- {{name: {name}, password: {{env: P}}}}\n" for name in names)
+                     + "acls: [{principal: 'User:cert', resource: {type: topic, name: t}, operation: Read}]"), P="p").require()
+    tls = "authentication: {type: tls}"
+    write("u.yaml", "users: [{name: twice}]\n" + manifest("KafkaUser", "cert", f"{{{tls}, {rights}}}") + manifest("KafkaUser", "none", f"{{{rights}}}")
+          + "".join(manifest("KafkaUser", name, f"{{{tls}}}") for name in ("bare", "kept", "twice")))
+    check.says("without --prune", site.apply("u.yaml"), 0, *(f"{name} can still log in" for name in names[:4]), "remain: 1 (cert)")
+    got = site.apply("u.yaml --prune users --keep kept")
+    check.says("--prune users", got, 0, "Applied 4 changes", "kept can still log in")
+    check("no note contradicts the plan", "is not pruned" not in got.text)
+    check.equal("the passwords that remain", [name for name in names if site.logs_in(name, "p")], ["kept", "twice"])
+    check.equal("the ACLs", site.acls(), ["User:CN=cert ALLOW READ t", "User:none ALLOW READ t"])
 
 
 def test_later_attempts(start_node, port, check):
@@ -297,6 +336,8 @@ def test_bad_files(port, check):
             (manifest("KafkaTopic", "a", "{replicationFactor: 3}"), 'line 5: unknown field "replicationFactor"'),
             (manifest("KafkaTopic", "a", "{}").replace("kafka.strimzi.io", "platform.confluent.io"), "line 2: unknown apiVersion"),
             ("kind: Service\n" + manifest("KafkaTopic", "a", "{}")[4:], "line 3: kind appears twice"),
+            (manifest("KafkaUser", "a", "{authorization: {acls: []}}"), "line 5: authorization needs the field type: simple"),
+            (manifest("KafkaUser", "a", "{authentication: {type: scram-sha-512, password: text}}"), "line 5: password must name a Secret in valueFrom.secretKeyRef"),
             ("kind: Service", "declares no topic, user or ACL"),
             ("[" * 100, "nested more than 64 deep"), (bomb, "larger than 64 MiB"), ("x-a: &a [*a]", "no anchor before it"),
             ("#" * (33 << 20), "larger than 32 MiB")]:

@@ -23,7 +23,9 @@ static const struct cmd_opt opts[] = {
     {"generate-passwords", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --secrets: generate the password of a new KafkaUser that has none, and save it as FOLDER/USER/password."},
     CMD_JSON_OPTION(0),
-    {"keep", CMD_TEXT, 0, 0, 0, "regex", NULL, "With --prune: remove nothing from topics and users with such names."},
+    {"keep", CMD_TEXT, 0, 0, 0, "regex", NULL,
+	"With --prune: remove nothing from topics and users whose whole name matches this regular expression, such as "
+	"my-.* or a|b. If it matches no name, nothing is deleted."},
     {"login-config", CMD_TEXT, 0, 0, 0, "file", NULL,
 	"Client configs, with bootstrap.servers, for a SCRAM listener on which passwords are checked. Default: the "
 	"command's own listener."},
@@ -79,8 +81,11 @@ print_messages(const struct cmd_args *a, struct cmd_apply_messages *m, const cha
 static const char *
 line_of(struct cmd_apply *s, enum cmd_apply_action action, const struct cmd_apply_change *c)
 {
+	const char *mark = c->loss_unknown ? "; MAY DELETE RECORDS, depending on the cluster's default: "
+	    : "; DELETES RECORDS: ";
+
 	return rk_arena_print(&s->client.arena, "%s %s %s: %s%s%s", words[action].verb, words[action].noun, c->name, c->detail,
-	    c->loss == NULL ? "" : "; DELETES RECORDS: ", c->loss == NULL ? "" : c->loss).at;
+	    c->loss == NULL ? "" : mark, c->loss == NULL ? "" : c->loss).at;
 }
 
 /* With the ID, because a topic that has been created again is another topic. */
@@ -117,6 +122,21 @@ print_change(struct run *r, enum cmd_apply_action action, const struct cmd_apply
 }
 
 static void
+note_unlisted(struct cmd_apply *s, int kind)
+{
+	static const char *const nouns[CMD_PRUNE_KINDS] = {"topics", "users", "ACLs", "configs and quotas"};
+	const struct cmd_apply_unlisted *u = &s->unlisted[kind];
+	const char *names = u->name[0];
+
+	for (uint32_t i = 1; i < u->names; i++)
+		names = rk_arena_print(&s->client.arena, "%s, %s", names, u->name[i]).at;
+	if (u->count > 0)
+		cmd_apply_note(&s->in, (struct cmd_line){0}, "%s that the files do not list remain: %u (%s%s%s). --prune %s "
+		    "removes them", nouns[kind], u->count, kind >= CMD_PRUNE_ACLS ? "of " : "", names,
+		    u->names == rk_countof(u->name) && u->count > u->names ? ", ..." : "", prune_kinds[kind]);
+}
+
+static void
 print_plan(struct run *r)
 {
 	struct cmd_apply *s = &r->s;
@@ -125,10 +145,7 @@ print_plan(struct run *r)
 		for (uint32_t i = 0; i < s->plan[action].count; i++)
 			print_change(r, action, &s->plan[action].at[i]);
 	for (int kind = 0; kind < CMD_PRUNE_KINDS; kind++)
-		if (s->kept[kind] > 0)
-			cmd_apply_note(&s->in, (struct cmd_line){0}, "%s that the files do not list stay in effect: %u. "
-			    "--prune %s removes them", kind == CMD_PRUNE_ACLS ? "ACLs" : "configs and quotas", s->kept[kind],
-			    prune_kinds[kind]);
+		note_unlisted(s, kind);
 	if (!r->planned)
 		print_messages(s->args, &s->in.notes, "note: ");
 	r->planned = true;
@@ -150,16 +167,23 @@ print_summary(const struct run *r)
 
 /* --- attempts */
 
-/* The guards of refuse_losses judge a whole plan. A later plan is only the rest of it, so it may remove nothing new. */
+/* A --keep without a match is probably a glob or a list, and protects nothing. The guards of refuse_losses judge a
+ * whole plan. A later plan is only the rest of it, so it may remove nothing new. */
 static void
-refuse_new_removals(struct run *r)
+refuse_removals(struct run *r)
 {
 	struct cmd_apply *s = &r->s;
 
 	for (enum cmd_apply_action action = 0; action < CMD_APPLY_ACTIONS; action++)
 		for (uint32_t i = 0; i < s->plan[action].count; i++) {
 			const struct cmd_apply_change *c = &s->plan[action].at[i];
-			const char *line = c->removes ? line_of(s, action, c) : NULL;
+			if (c->removes && s->keep != NULL && !s->keep_matches) {
+				cmd_apply_error(&s->in, (struct cmd_line){0}, "--prune is refused, because --keep matches "
+				    "no name in the cluster. It is a regular expression for whole names: write my-.* "
+				    "for a prefix, and a|b for a list");
+				return;
+			}
+			const char *line = c->removes && r->sent ? line_of(s, action, c) : NULL;
 			if (line != NULL && rk_set_find(&r->shown, key_of(s, line, c), 0) == NULL)
 				cmd_apply_error(&s->in, c->at, "the cluster changed during the run, and this removal was not in the "
 				    "plan: %s. Check it with --dry-run", line);
@@ -173,13 +197,12 @@ make_plan(struct run *r)
 
 	for (enum cmd_apply_action action = 0; action < CMD_APPLY_ACTIONS; action++)
 		s->plan[action].count = 0;
-	memset(s->kept, 0, sizeof s->kept);
+	memset(s->unlisted, 0, sizeof s->unlisted);
 	s->in.notes.count = 0;
 	cmd_client_forget(&s->client);
 	if (!cmd_apply_plan_topics(s) || !cmd_apply_plan_access(s))
 		return false;
-	if (r->sent)
-		refuse_new_removals(r);
+	refuse_removals(r);
 	return !s->client.arena.over || cmd_client_fail(&s->client, RK_NO_MEMORY, "the plan does not fit in memory");
 }
 

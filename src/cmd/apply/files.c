@@ -126,8 +126,8 @@ from_file(struct cmd_apply_input *in, struct cmd_apply_user *u, const char *path
 	if (text != NULL)
 		set_password(in, u, (struct rk_str){text, (int32_t)rk_min((int64_t)len, INT32_MAX)});
 	else if (u->file != NULL)
-		cmd_apply_error(in, u->password_at, "cannot read the file with the password of %s: %s", u->name,
-		    errno == EILSEQ ? "it is not UTF-8 text" : strerror(errno));
+		cmd_apply_error(in, u->password_at, "cannot read the file with the password of %s: %s. A relative path "
+		    "starts at the folder of the YAML file", u->name, errno == EILSEQ ? "it is not UTF-8 text" : strerror(errno));
 	else if (errno != ENOENT || !u->own_secret)
 		cmd_apply_error(in, u->password_at, "cannot read the password of %s: %s", u->name, why);
 	rk_mem_put(text);
@@ -173,8 +173,8 @@ cmd_apply_find_passwords(struct cmd_apply_input *in, const char *secrets)
 		if (u->variable != NULL && getenv(u->variable) != NULL)
 			set_password(in, u, rk_str_of(getenv(u->variable)));
 		else if (u->variable != NULL)
-			cmd_apply_error(in, u->password_at, "the variable with the password of %s is not set; env takes the "
-			    "variable's name, without $", u->name);
+			cmd_apply_error(in, u->password_at, "the variable with the password of %s is not set; export it "
+			    "before you run the command, and write its name in env without $", u->name);
 		else if (u->file != NULL)
 			from_file(in, u, beside(&in->arena, u->at.file, u->file));
 		else if (u->secret == NULL || u->secret_key == NULL)

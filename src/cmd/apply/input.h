@@ -40,6 +40,7 @@ struct cmd_apply_user {
 	uint8_t mechanisms; /* a bit for each; 0: it has no password */
 	const char *variable, *file, *secret, *secret_key; /* one of the first three has the password */
 	bool own_secret; /* the Secret that Strimzi's operator would generate, which may be missing */
+	const char *scram_name; /* of a KafkaUser without SCRAM: the name under which it should have no password */
 	const char *password; /* set by cmd_apply_find_passwords; NULL: own_secret is missing */
 	bool password_is_current; /* this run has checked it, or has set it and cannot check it */
 	uint8_t mechanisms_set;   /* those for which the controller has accepted the password in this run */

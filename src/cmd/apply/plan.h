@@ -20,6 +20,7 @@ struct cmd_apply_change {
 	const char *name;   /* of the topic, the user or the principal */
 	const char *detail; /* for people */
 	const char *loss;   /* which records it deletes; NULL: none */
+	bool loss_unknown;  /* the loss depends on a value that the cluster does not report */
 	bool removes;       /* it is there because of --prune */
 	int32_t records;    /* an estimate of the metadata records that it takes, beyond the first */
 	const struct cmd_apply_topic *topic;
@@ -36,14 +37,18 @@ struct cmd_apply {
 	struct cmd_client client;
 	bool prune[CMD_PRUNE_KINDS];
 	struct cmd_regex *keep;        /* NULL: no --keep */
+	bool keep_matches;             /* it has matched a name in the cluster */
 	struct cmd_props login;        /* client configs for checking passwords */
 	struct cmd_apply_changes {
 		struct cmd_apply_change *at;
 		uint32_t count, cap;
 	} plan[CMD_APPLY_ACTIONS];
-	uint32_t kept[CMD_PRUNE_KINDS]; /* what --prune would remove from the declared topics and principals */
-	const char *obstacle;           /* why a change was refused, if waiting or a new plan can help; else NULL */
-	uint32_t accepted;              /* changes that the controller has accepted, in all attempts */
+	struct cmd_apply_unlisted {
+		uint32_t count, names;
+		const char *name[3];
+	} unlisted[CMD_PRUNE_KINDS]; /* what --prune would remove, and its first names */
+	const char *obstacle;        /* why a change was refused, if waiting or a new plan can help; else NULL */
+	uint32_t accepted;           /* changes that the controller has accepted, in all attempts */
 };
 
 static inline struct cmd_apply_change *
@@ -60,6 +65,19 @@ static inline bool
 cmd_apply_keeps(const struct cmd_apply *s, struct rk_str name)
 {
 	return s->keep != NULL && cmd_regex_is(s->keep, name);
+}
+
+static inline void
+cmd_apply_unlisted(struct cmd_apply *s, enum cmd_apply_prune kind, struct rk_str name)
+{
+	struct cmd_apply_unlisted *u = &s->unlisted[kind];
+
+	u->count++;
+	for (uint32_t i = 0; i < u->names; i++)
+		if (rk_str_is(name, u->name[i]))
+			return;
+	if (u->names < rk_countof(u->name))
+		u->name[u->names++] = rk_arena_str(&s->client.arena, name).at;
 }
 
 /* plan_topics.c */

@@ -2,6 +2,7 @@
  *
  * Kafka's API tells neither the super users nor the principals of the nodes. But a super user needs no ACL, and any
  * other node or administrator has one on the cluster. So a user is pruned only if its ACLs show an application. */
+#include <unistd.h>
 #include "protocol/gen/describe_client_quotas.h"
 #include "protocol/gen/describe_user_scram_credentials.h"
 #include "src/cmd/apply/plan.h"
@@ -43,6 +44,9 @@ read_acls(struct cmd_apply *s, struct state *now)
 	now->principals = rk_set_make(&c->arena, now->acls);
 	for (uint32_t i = 0; i < now->acls; i++) {
 		const struct access_acl *a = &now->acl[i];
+		struct rk_str name = a->principal;
+		(void)rk_str_skip(&name, rk_lit("User:"));
+		s->keep_matches |= cmd_apply_keeps(s, name);
 		bool administers = a->kind == ACCESS_CLUSTER
 		    && (a->op == ACCESS_ALL || a->op == ACCESS_ALTER || a->op == ACCESS_CLUSTER_ACTION);
 		if (a->permission == ACCESS_ALLOW)
@@ -67,13 +71,17 @@ read_users(struct cmd_apply *s, struct state *now)
 	now->passwords = rk_set_make(&c->arena, now->credentials.results.len);
 	for (int32_t i = 0; i < now->credentials.results.len; i++) {
 		const struct kp_describe_user_scram_credentials_res_results *r = &now->credentials.results.at[i];
+		s->keep_matches |= cmd_apply_keeps(s, r->user);
 		for (int32_t k = 0; k < r->credential_infos.len; k++)
 			rk_set_add(&now->passwords, r->user, 0)->value |= 1u << (r->credential_infos.at[k].mechanism & 7);
 	}
 	now->quotas = rk_set_make(&c->arena, 0);
 	for (int32_t i = 0; i < now->quota_list.entries.len; i++)
-		if (now->quota_list.entries.at[i].entity.len == 1)
-			rk_set_add(&now->quotas, now->quota_list.entries.at[i].entity.at[0].entity_name, 0)->value = (uint32_t)i;
+		if (now->quota_list.entries.at[i].entity.len == 1) {
+			struct rk_str name = now->quota_list.entries.at[i].entity.at[0].entity_name;
+			s->keep_matches |= cmd_apply_keeps(s, name);
+			rk_set_add(&now->quotas, name, 0)->value = (uint32_t)i;
+		}
 	return true;
 }
 
@@ -137,11 +145,22 @@ plan_new_password(struct cmd_apply *s, struct cmd_apply_user *u, int mechanism, 
 static void
 plan_missing_secret(struct cmd_apply *s, struct cmd_apply_user *u, uint32_t has)
 {
-	if ((has & u->mechanisms) != 0)
-		return;
-	if (cmd_given(s->args, "generate-passwords"))
-		plan_new_password(s, u, CMD_SCRAM_512, rk_arena_print(&s->client.arena, "generated in %s/%s/%s",
-		    cmd_text(s->args, "secrets"), u->secret, u->secret_key).at);
+	const char *folder = cmd_text(s->args, "secrets");
+	const char *file = folder == NULL ? ""
+	    : rk_arena_print(&s->client.arena, "%s/%s/%s", folder, u->secret, u->secret_key).at;
+	bool generate = cmd_given(s->args, "generate-passwords");
+
+	if (folder != NULL && !generate && access(folder, F_OK) != 0)
+		cmd_apply_error(&s->in, u->at, "cannot look for the password of %s in the --secrets folder %s: %s", u->name, folder,
+		    strerror(errno));
+	else if ((has & u->mechanisms) != 0)
+		cmd_apply_note(&s->in, u->at, "the password of %s is unchanged, because the input has no Secret %s, and %s%s",
+		    u->name, u->secret, folder == NULL ? "--secrets is not given" : "there is no file ", file);
+	else if (has != 0)
+		cmd_apply_error(&s->in, u->at, "the user %s has a password only for SCRAM-SHA-256, and a generated one would "
+		    "lock out its clients. Put its password in a Secret %s with the key password", u->name, u->secret);
+	else if (generate)
+		plan_new_password(s, u, CMD_SCRAM_512, rk_arena_print(&s->client.arena, "generated in %s", file).at);
 	else
 		cmd_apply_error(&s->in, u->at, "the user %s has no password yet, and Strimzi's operator would generate one. "
 		    "Add a Secret %s with the key password, or use --secrets FOLDER --generate-passwords", u->name, u->secret);
@@ -212,7 +231,7 @@ plan_quotas(struct cmd_apply *s, const struct state *now, const char *name, cons
 		if (u == NULL || s->prune[CMD_PRUNE_CONFIGS])
 			cmd_apply_add_setting(s, &c, removal, rk_arena_print(a, "%.15g", has->values.at[k].value));
 		else
-			s->kept[CMD_PRUNE_CONFIGS]++;
+			cmd_apply_unlisted(s, CMD_PRUNE_CONFIGS, rk_str_of(name));
 	}
 	if (c.settings.count == 0)
 		return;
@@ -245,7 +264,26 @@ plan_user_deletion(struct cmd_apply *s, const struct state *now, struct rk_str u
 		if ((value_in(&now->passwords, user) & 1u << m) != 0)
 			cmd_apply_change(s, CMD_DELETE_PASSWORD, (struct cmd_apply_change){.name = name,
 			    .detail = cmd_apply_mechanisms[m], .mechanism = m, .removes = true});
-	plan_quotas(s, now, name, NULL);
+	if (rk_set_find(&s->in.user_names, user, 0) == NULL)
+		plan_quotas(s, now, name, NULL);
+}
+
+/* Strimzi deletes the password of a KafkaUser that no longer uses SCRAM. Another entry may declare that name. */
+static void
+plan_former_password(struct cmd_apply *s, const struct state *now, const struct cmd_apply_user *u)
+{
+	struct rk_str name = rk_str_of(u->scram_name), principal = rk_arena_print(&s->client.arena, "User:%s", name.at);
+	bool renamed = !rk_str_is(name, u->name);
+
+	if (value_in(&now->passwords, name) == 0 || (renamed && rk_set_find(&s->in.user_names, name, 0) != NULL))
+		return;
+	bool stays = is_protected(s, now, principal);
+	if (stays || !s->prune[CMD_PRUNE_USERS])
+		cmd_apply_note(&s->in, u->at, "%s can still log in with a password, although this KafkaUser "
+		    "has none. %s removes it", name.at,
+		    stays ? "rookery security add-user --delete" : "--prune users");
+	else if (rk_set_find(&s->in.principals, principal, 0) != NULL || value_in(&now->principals, principal) == 0)
+		plan_user_deletion(s, now, name); /* otherwise plan_undeclared finds the user by its ACLs */
 }
 
 /* An ACL that no file declares. A pruned user keeps its DENY ACLs, because removing one would grant access. */
@@ -256,13 +294,15 @@ plan_undeclared(struct cmd_apply *s, const struct state *now, const struct acces
 	struct rk_str user = acl->principal;
 
 	if (named != NULL ? named->value != 0
-	    : !s->prune[CMD_PRUNE_USERS] || acl->permission != ACCESS_ALLOW || !rk_str_skip(&user, rk_lit("User:")))
+	    : s->in.users == 0 || acl->permission != ACCESS_ALLOW || !rk_str_skip(&user, rk_lit("User:")))
 		return;
-	if (named != NULL && !s->prune[CMD_PRUNE_ACLS]) {
-		s->kept[CMD_PRUNE_ACLS]++;
+	enum cmd_apply_prune kind = named != NULL ? CMD_PRUNE_ACLS : CMD_PRUNE_USERS;
+	bool first = !rk_set_seen(seen, acl->principal, 0);
+	if (!s->prune[kind]) {
+		if (named != NULL || (first && !is_protected(s, now, acl->principal)))
+			cmd_apply_unlisted(s, kind, user);
 		return;
 	}
-	bool first = !rk_set_seen(seen, acl->principal, 0);
 	if (is_protected(s, now, acl->principal)) {
 		if (first)
 			cmd_apply_note(&s->in, (struct cmd_line){0}, "%.*s is not pruned: it matches --keep or a skipped manifest, "
@@ -298,11 +338,15 @@ plan_acls(struct cmd_apply *s, const struct state *now)
 static void
 note_users_without_acls(struct cmd_apply *s, const struct state *now)
 {
+	struct rk_set deleted = rk_set_make(&s->client.arena, 0);
+
+	for (uint32_t i = 0; i < s->plan[CMD_DELETE_PASSWORD].count; i++)
+		rk_set_add(&deleted, rk_str_of(s->plan[CMD_DELETE_PASSWORD].at[i].name), 0);
 	for (int32_t i = 0; i < now->credentials.results.len; i++) {
 		struct rk_str user = now->credentials.results.at[i].user;
 		struct rk_str principal = rk_arena_print(&s->client.arena, "User:%.*s", user.len, user.at);
 		if (rk_set_find(&s->in.principals, principal, 0) == NULL && value_in(&now->principals, principal) == 0
-		    && !is_protected(s, now, principal))
+		    && !is_protected(s, now, principal) && rk_set_find(&deleted, user, 0) == NULL)
 			cmd_apply_note(&s->in, (struct cmd_line){0}, "%s is not pruned: it has no ACLs, so it may be a super user. "
 			    "rookery security add-user --delete removes it", principal.at);
 	}
@@ -325,6 +369,8 @@ cmd_apply_plan_access(struct cmd_apply *s)
 			continue;
 		if (u->mechanisms != 0 && !u->password_is_current && !plan_password(s, &now, u))
 			return false;
+		if (u->scram_name != NULL)
+			plan_former_password(s, &now, u);
 		plan_quotas(s, &now, u->name, u);
 	}
 	plan_acls(s, &now);

@@ -130,22 +130,37 @@ value_of(const config_list *list, const char *key)
 	return listed != NULL ? listed->value : row != NULL && row->synonym == NULL ? rk_str_of(row->def) : RK_STR_NULL;
 }
 
-/* The default behind a removed override is not known here, so the removal counts as a loss. */
-static const char *
-loss_of(const struct cmd_apply_settings *changed, const config_list *now)
+/* The default behind an override is its next synonym. There is none if a key such as log.retention.hours gives it. */
+static struct rk_str
+value_after(const struct cmd_apply_settings *changed, const config_list *now, const char *key)
 {
-	const struct cmd_apply_setting *new_policy = cmd_apply_setting(changed, rk_lit("cleanup.policy"));
-	struct rk_str policy = new_policy != NULL ? rk_str_of(new_policy->value) : value_of(now, "cleanup.policy");
+	const struct cmd_apply_setting *c = cmd_apply_setting(changed, rk_str_of(key));
+	const struct conf_row *row = conf_row_find(CONF_TOPICS, rk_str_of(key));
+	const config_state *listed = config_of(now, key);
 
-	for (size_t i = 0; i < rk_countof(losses); i++) {
-		const struct cmd_apply_setting *c = cmd_apply_setting(changed, rk_str_of(losses[i].key));
-		struct rk_str old = value_of(now, losses[i].key);
-		if (c == NULL || (losses[i].policy != NULL && policy.len >= 0 && !has_word(policy, rk_str_of(losses[i].policy))))
+	if (c == NULL || c->value != NULL)
+		return c == NULL ? value_of(now, key) : rk_str_of(c->value);
+	if (row == NULL || row->synonym == NULL)
+		return rk_str_of(row == NULL ? NULL : row->def);
+	return listed != NULL && listed->synonyms.len > 1 && rk_str_is(listed->synonyms.at[1].name, row->synonym)
+	    ? listed->synonyms.at[1].value : RK_STR_NULL;
+}
+
+static void
+find_loss(struct cmd_apply_change *c, const config_list *now)
+{
+	struct rk_str policy = value_after(&c->settings, now, "cleanup.policy");
+
+	for (size_t i = 0; i < rk_countof(losses) && (c->loss == NULL || c->loss_unknown); i++) {
+		struct rk_str old = value_of(now, losses[i].key), value = value_after(&c->settings, now, losses[i].key);
+		if (cmd_apply_setting(&c->settings, rk_str_of(losses[i].key)) == NULL
+		    || (losses[i].policy != NULL && policy.len >= 0 && !has_word(policy, rk_str_of(losses[i].policy))))
 			continue;
-		if (c->value == NULL || old.len < 0 || losses[i].loses(rk_str_of(c->value), old))
-			return losses[i].loss;
+		if (value.len < 0 || old.len < 0 || losses[i].loses(value, old)) {
+			c->loss = losses[i].loss;
+			c->loss_unknown = value.len < 0 || old.len < 0;
+		}
 	}
-	return NULL;
 }
 
 /* Reassignments and mirrors keep their state in topic configs. */
@@ -176,12 +191,12 @@ compare_configs(struct cmd_apply *s, const struct cmd_apply_topic *t, const conf
 		if (s->prune[CMD_PRUNE_CONFIGS])
 			cmd_apply_add_setting(s, &c, (struct cmd_apply_setting){t->at, rk_arena_str(a, old->name).at, NULL}, old->value);
 		else
-			s->kept[CMD_PRUNE_CONFIGS]++;
+			cmd_apply_unlisted(s, CMD_PRUNE_CONFIGS, rk_str_of(t->name));
 	}
 	if (c.settings.count == 0)
 		return;
 	c.at = c.settings.at[0].at;
-	c.loss = loss_of(&c.settings, now);
+	find_loss(&c, now);
 	c.records = (int32_t)c.settings.count;
 	cmd_apply_change(s, CMD_ALTER_CONFIGS, c);
 }
@@ -194,7 +209,7 @@ plan_configs(struct cmd_apply *s, const struct rk_str *names, const struct rk_se
 
 	for (uint32_t next = 0; next < existing->count; next += DESCRIBE_PAGE) {
 		struct cmd_config_query q = {CMD_TOPIC_CONFIG, names + next,
-		    .count = (int32_t)rk_min(existing->count - next, DESCRIBE_PAGE)};
+		    .count = (int32_t)rk_min(existing->count - next, DESCRIBE_PAGE), .synonyms = s->prune[CMD_PRUNE_CONFIGS]};
 		if (!cmd_describe_configs(&s->client, CMD_ANY, q, &res))
 			return false;
 		for (int32_t i = 0; i < res.results.len; i++) {
@@ -323,7 +338,12 @@ plan_deletion(struct cmd_apply *s, const topic_state *t)
 		return;
 	const char *name = rk_arena_str(a, t->name).at;
 	if (rk_set_find(&s->in.skipped, t->name, 0) != NULL) {
-		cmd_apply_note(&s->in, (struct cmd_line){0}, "%s is not pruned: a skipped manifest has its name", name);
+		if (s->prune[CMD_PRUNE_TOPICS])
+			cmd_apply_note(&s->in, (struct cmd_line){0}, "%s is not pruned: a skipped manifest has its name", name);
+		return;
+	}
+	if (!s->prune[CMD_PRUNE_TOPICS]) {
+		cmd_apply_unlisted(s, CMD_PRUNE_TOPICS, t->name);
 		return;
 	}
 	if ((t->topic_authorized_operations & 1 << ACCESS_DELETE) == 0)
@@ -353,8 +373,8 @@ cmd_apply_plan_topics(struct cmd_apply *s)
 		if (!cmd_client_good(&s->client, res.topics.at[i].error_code, RK_STR_NULL))
 			return false;
 		rk_set_add(&all, res.topics.at[i].name, 0)->value = (uint32_t)i;
-		if (s->prune[CMD_PRUNE_TOPICS])
-			plan_deletion(s, &res.topics.at[i]);
+		s->keep_matches |= cmd_apply_keeps(s, res.topics.at[i].name);
+		plan_deletion(s, &res.topics.at[i]);
 	}
 	for (uint32_t i = 0; i < s->in.topics; i++) {
 		const struct cmd_apply_topic *t = &s->in.topic[i];

@@ -61,6 +61,36 @@ culprit(const struct cmd_apply_change *c, const char *message)
 	return best;
 }
 
+/* People also write a broker's key in place of the topic's, or another unit of time in place of ms. */
+static const char *
+similar_key(struct rk_arena *a, const char *key)
+{
+	const char *unit = strrchr(key, '.');
+	uint32_t count;
+	const struct conf_row *row = conf_rows(CONF_TOPICS, &count);
+
+	if (unit != NULL && rk_str_contains(rk_lit(".seconds.minutes.hours.days"), rk_str_of(unit)))
+		key = rk_arena_print(a, "%.*s.ms", (int)(unit - key), key).at;
+	for (uint32_t i = 0; i < count; i++)
+		if (row[i].synonym != NULL && strcmp(row[i].synonym, key) == 0)
+			return row[i].name;
+	return conf_nearest(CONF_TOPICS, rk_str_of(key));
+}
+
+static const char *
+config_advice(struct rk_arena *a, const struct cmd_apply_setting *c)
+{
+	bool known = conf_row_find(CONF_TOPICS, rk_str_of(c->key)) != NULL;
+	const char *key = known ? c->key : similar_key(a, c->key);
+	bool is_time = key != NULL && rk_str_has_suffix(rk_str_of(key), rk_lit(".ms"));
+	int64_t n;
+
+	if (!known && key != NULL)
+		return rk_arena_print(a, "; did you mean %s?%s", key, is_time ? " It counts milliseconds" : "").at;
+	return is_time && c->value != NULL && !conf_parse_int(rk_str_of(c->value), &n)
+	    ? "; use milliseconds, such as 604800000 for 7 days" : "";
+}
+
 static void
 result(const struct page *p, int32_t index, int16_t code, struct rk_str message)
 {
@@ -76,16 +106,14 @@ result(const struct page *p, int32_t index, int16_t code, struct rk_str message)
 			c->user->mechanisms_set |= (uint8_t)(1 << c->mechanism);
 		return;
 	}
-	const char *says = cmd_client_says(p->client, code, message), *similar = NULL;
+	const char *says = cmd_client_says(p->client, code, message);
 	const struct cmd_apply_setting *setting = culprit(c, says);
 	struct cmd_line at = setting != NULL ? setting->at : c->topic == NULL ? c->at
 	    : e == RK_INVALID_REPLICATION_FACTOR ? c->topic->replicas_at
 	    : e == RK_INVALID_PARTITIONS ? c->topic->partitions_at : c->at;
-	if (e == RK_INVALID_CONFIG && setting != NULL && conf_row_find(CONF_TOPICS, rk_str_of(setting->key)) == NULL)
-		similar = conf_nearest(CONF_TOPICS, rk_str_of(setting->key));
 	if (!may_pass(p, e))
-		cmd_apply_error(&p->s->in, at, "%s: %s%s%s%s", c->name, says, similar == NULL ? "" : "; did you mean ",
-		    similar == NULL ? "" : similar, similar == NULL ? "" : "?");
+		cmd_apply_error(&p->s->in, at, "%s: %s%s", c->name, says,
+		    e == RK_INVALID_CONFIG && setting != NULL ? config_advice(a, setting) : "");
 	else if (p->s->obstacle == NULL)
 		p->s->obstacle = rk_arena_print(a, "%s%s: %s", cmd_apply_where(a, at), c->name, says).at;
 }

@@ -38,10 +38,14 @@ read_password(struct cmd_apply_input *in, const struct cmd_yaml *name, const str
 		u->own_secret = true;
 		return;
 	}
+	const struct cmd_yaml *from = cmd_yaml_get(password, "valueFrom"), *reference = cmd_yaml_get(from, "secretKeyRef");
+	if (reference == NULL) {
+		cmd_apply_error(in, password->at, "password must name a Secret in valueFrom.secretKeyRef, as in {valueFrom: "
+		    "{secretKeyRef: {name: SECRET, key: KEY}}}; the password itself does not belong in a KafkaUser");
+		return;
+	}
 	cmd_apply_map(in, password, "password", CMD_WORDS("valueFrom"));
-	const struct cmd_yaml *from = cmd_apply_required(in, password, "valueFrom");
 	cmd_apply_map(in, from, "valueFrom", CMD_WORDS("secretKeyRef"));
-	const struct cmd_yaml *reference = cmd_apply_required(in, from, "secretKeyRef");
 	cmd_apply_map(in, reference, "secretKeyRef", CMD_WORDS("name", "key", "optional"));
 	u->secret = secret_part(in, cmd_apply_required(in, reference, "name"), "the Secret's name");
 	u->secret_key = secret_part(in, cmd_apply_required(in, reference, "key"), "the Secret's key");
@@ -58,12 +62,15 @@ read_user(struct cmd_apply_input *in, const struct cmd_yaml *name, const struct 
 	cmd_apply_map(in, spec, "a KafkaUser's spec", CMD_WORDS("authentication", "authorization", "quotas", "template"));
 	cmd_apply_map(in, login, "authentication", CMD_WORDS("type", "password", "validityDays", "renewalDays"));
 	cmd_apply_map(in, rights, "authorization", CMD_WORDS("type", "acls"));
-	cmd_apply_choice(in, cmd_apply_required(in, rights, "type"), "authorization type", CMD_WORDS("simple"));
+	if (rights != NULL && cmd_yaml_get(rights, "type") == NULL)
+		cmd_apply_error(in, rights->at, "authorization needs the field type: simple");
+	cmd_apply_choice(in, cmd_yaml_get(rights, "type"), "authorization type", CMD_WORDS("simple"));
 	int type = cmd_apply_choice(in, cmd_apply_required(in, login, "type"), "authentication type",
 	    CMD_WORDS("scram-sha-512", "tls", "tls-external"));
 	if (u.name == NULL)
 		return;
 	u.at = name->at;
+	u.scram_name = type == SCRAM ? NULL : u.name;
 	if (type == TLS || type == TLS_EXTERNAL)
 		u.name = rk_arena_print(&in->arena, "CN=%s", u.name).at;
 	if (type == TLS && !unmanaged)
