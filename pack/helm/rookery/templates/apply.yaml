@@ -61,7 +61,9 @@ spec:
             - apply
             - --file=/chart/apply.yaml
             - --command-config=/chart/client.properties
+            {{- if $v.apply.secrets }}
             - --secrets=/secrets
+            {{- end }}
             - --timeout=600
             {{- range $v.apply.options }}
             - {{ replace "$" "$$" . | quote }}
