@@ -30,7 +30,7 @@ __wrap_core_bytes(struct core_partition *p)
 int64_t
 mv_bytes(const struct kp_partition_record *r)
 {
-	const struct cl_node *n = r->leader < 0 ? NULL : &mv.cl->node[r->leader - 1];
+	const struct cl_node *n = r->leader < 1 ? NULL : &mv.cl->node[r->leader - 1];
 	const struct core_partition *p = n == NULL || n->state == CL_DOWN ? NULL
 	    : core_partition(core_topic_of(n->node->core, r->topic_id), r->partition_id);
 
