@@ -27,6 +27,7 @@ SUITES = [
     ("cluster", "(Restart|Prepare a new|Add a|Retire|Grow|Convert) .*", "compat/test_manual.py"),
     ("cluster", r"Prepare the machines|\d\. .*", "compat/test_guides.py"),
     ("connect", ".*", "interop/connect/test_manual.py"),
+    ("erasure", ".*", "e2e/test_erasure.py"),
     ("install", "Testcontainers", "interop/containers/test_modules.py"),
     ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),
     ("quickstart", ".*", "compat/test_guides.py"),

@@ -1,4 +1,5 @@
-"""A removed record is in no file a minute after its segment is gone, and the doctor lists set-aside records."""
+"""A removed record is in no file a minute after its segment is gone, the doctor lists set-aside records, and doc/erasure.md works."""
+import os
 import subprocess
 import time
 from pathlib import Path
@@ -6,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster import ROOKERY
+from examples import Example, sections
 from raw import Conn, batch, record
 from waiting import LivePath, until
 
@@ -108,3 +110,46 @@ def test_a_broker_that_was_down_deletes_the_topic_too(start_cluster):
         assert until(lambda: conn.delete_topic("t") in (0, 3), 60)
     assert c[3].start(60)
     assert until(lambda: not holders(c[3], b"secret of t"), 60), holders(c[3], b"secret of t")
+
+
+def example(node, heading, *replacements):
+    """The examples of a section of doc/erasure.md, for this node."""
+    def localize(text):
+        for old, new in ("node1:9092", node.bootstrap()), ("/var/lib/rookery/data", str(node.data)), *replacements:
+            text = text.replace(old, new)
+        return text
+    return [Example(localize(x.text), localize(x.output)) for x in sections("erasure")[heading]]
+
+
+def shell(script, status=(0,)):
+    got = subprocess.run(["bash", "-e", "-c", script], capture_output=True, text=True, timeout=60, check=False,
+                         env={**os.environ, "PATH": f"{os.path.dirname(ROOKERY)}:{os.environ['PATH']}"})
+    assert got.returncode in status, got.stdout + got.stderr
+    return got.stdout
+
+
+def test_the_manual(start_node):
+    node = start_node(*BRISK, "log.segment.delete.delay.ms=0")
+    with Conn(node.port) as c:
+        for topic, configs in (("customers", [("cleanup.policy", "compact")]), ("customer-42-events", [("compression.type", "gzip")]),
+                               ("orders", [("segment.ms", "1")])):
+            assert c.create(topic, 1, configs) == 0 and c.wait_leader(topic)
+            put(c, topic, b"customer-42", b"alice@example.com " * 20)
+        put(c, "customers", b"customer-43", b"bob@example.com")
+        later = int(time.time()) + 10
+        assert c.produce("orders", batch([b"bob@example.com"], now=later * 1000))[0] == 0
+
+    def search(value="alice@example.com"):
+        files, records = example(node, "Show that the data is gone", ("alice@example.com", value))
+        return shell(files.text, (0, 1)).split(), int(shell(records.text, (0, 1)))
+    assert until(lambda: search()[1] == 3), search()
+    assert {"customers-0", "orders-0"} <= {Path(file).parent.name for file in search()[0]}
+
+    for step in (*example(node, "Erase by key", ("=60000", "=500"), ("sleep 61", "sleep 0.6")),
+                 *example(node, "Erase by offset or time", ("2027-01-01T00:00Z", f"@{later}"), ("52000", "1")),
+                 *example(node, "Erase a topic")):
+        assert step.output in shell(step.text)
+    assert until(lambda: search()[1] == 0 and {Path(file).name for file in search()[0]} <= {"rookery-journal"}, MINUTE_S), search()
+    assert node.stop() == 0  # removes the journal; test_no_file_keeps_a_removed_record waits for it instead
+    assert search() == ([], 0)
+    assert search("bob@example.com")[1] == 2
