@@ -350,7 +350,7 @@ def test_one_to_three(nodes):
 
 # --- doc/recovery.md
 
-@covers("Recovery", "Failed disk")
+@covers("Find out what is missing", "Failed disk")
 def test_disk(nodes, check):
     c, (stop, anew) = nodes(), page["Failed disk"]
     m = c[3]
@@ -362,7 +362,7 @@ def test_disk(nodes, check):
     assert m.activate()
     assert until(m.errors), m.words()
     c.goes_on()
-    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["Recovery"][0])[2]))
+    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["Find out what is missing"][0])[2]))
     m.types(stop)
     m.fault = []
     shutil.rmtree(m.data + "2"), os.mkdir(m.data + "2")
@@ -424,7 +424,7 @@ def test_last_replica(nodes, check):
     c.order(7)
     c[4].lose(), c[5].lose()
     assert c[1].activate()
-    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["Recovery"][0])[1]))
+    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["Find out what is missing"][0])[1]))
     c[1].types(elect), c[1].types(alone)
     c.order(1)
     with c[1].conn() as k:
@@ -523,7 +523,7 @@ def test_site(nodes, check):
     c.begin()
     c[1].types(before)
     c[3].cut()
-    assert until(lambda: c[1].types(page["Recovery"][0], may_fail="rookery ")[2].count("Isr: ") >= 9)
+    assert until(lambda: c[1].types(page["Find out what is missing"][0], may_fail="rookery ")[2].count("Isr: ") >= 9)
     c.goes_on()
     c[3].heal()
     c[1].types(after)
