@@ -20,7 +20,7 @@ from waiting import until
 
 # PAGE, HEADINGS as a regular expression, and the suite that runs their examples.
 SUITES = [
-    ("apply", "Apply a file", "e2e/test_apply.py"),
+    ("apply", "Apply a file|Strimzi manifests", "e2e/test_apply.py"),
     ("apply", "In a container", "interop/containers/test_apply_at_start.py"),
     ("backup|upgrade|recovery", "(?!New addresses).*", "compat/test_manual.py"),
     ("recovery", "New addresses for all controllers", "interop/ops/test_client_health.py"),

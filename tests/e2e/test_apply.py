@@ -183,6 +183,8 @@ def test_topics(start_node, check):
     check.equal("--prune topics", apply("topics: [{name: a}]", "--prune topics --keep 'legacy.*'").out,
                 "delete topic b: 4 partitions; DELETES RECORDS: all\nApplied 1 change.\n")
     check.equal("leaves the internal and the kept ones", topics(node), sorted(["a", *others]))
+    apply("topics: [{name: audit_of_all_payments_in_the_last_ten_years}]").require()
+    check.equal("also if --keep runs out of steps on a name", apply("topics: [{name: a}]", "--prune topics --keep '([a-z_]+-?)+-prod|audit.*|legacy.*'").out, NOTHING)
 
 
 def test_pruning_access(site, check):
@@ -239,8 +241,9 @@ def test_strimzi(site, check):
     check.equal("a second run", site.apply(options).out, NOTHING)
     generated.unlink()
     check.says("a user keeps its password without the Secret", site.apply(options), 0, "Nothing to change", "password of generated is unchanged", f"no file {generated}")
-    write("one.yaml", manifest("KafkaUser", "generated", "{authentication: {type: scram-sha-512}}"))
-    check.says("a misspelled folder", site.apply("one.yaml --secrets secrest"), 1, "--secrets folder secrest: No such file")
+    write("one.yaml", manifest("KafkaTopic", "one", "{}"))
+    check.says("a misspelled folder, even if no user needs it", site.apply("one.yaml --secrets secrest"), 1, "--secrets folder secrest: No such file")
+    check.says("a file in its place", site.apply("one.yaml --secrets one.yaml --generate-passwords"), 1, "--secrets folder one.yaml: Not a directory")
     write("k8s/b.yaml", manifest("KafkaTopic", "other", "{}", "labels: {strimzi.io/cluster: d}"))
     check.says("two clusters", site.apply(options), 1, "b.yaml, line 4", "--strimzi-cluster")
     check.says("a selection needs labels", site.apply(f"{options} --strimzi-cluster c"), 1, "a.yaml, line 14", "needs the label")
@@ -255,6 +258,13 @@ def test_strimzi(site, check):
     check.says("an address gets the broker's spelling", site.apply("v6.yaml"), 0, "from 2001:db8:0:0:0:0:0:1")
 
 
+def test_strimzi_command_of_the_manual(site, check):
+    [command] = sections("apply")["Strimzi manifests"]
+    write("manifests/a.yaml", manifest("KafkaTopic", "t", "{}") + manifest("KafkaUser", "app", "{authentication: {type: scram-sha-512}}"))
+    check.says("it applies the folder", rookery(command.text.strip().removeprefix("rookery ")), 0, "create topic t", "Applied 2 changes")
+    check("and saves the password", site.logs_in("app", Path("secrets/app/password").read_text()))
+
+
 def test_generated_password_replaces_none(site, check):
     site.add_password("legacy", "p", "SCRAM-SHA-256")
     write("u.yaml", manifest("KafkaUser", "legacy", "{authentication: {type: scram-sha-512}}"))
@@ -263,18 +273,21 @@ def test_generated_password_replaces_none(site, check):
 
 def test_strimzi_users_that_leave_scram(site, check):
     rights = "authorization: {type: simple, acls: [{resource: {type: topic, name: t}, operation: Read}]}"
-    names = "cert", "bare", "none", "kept", "twice"
+    names = "cert", "bare", "none", "kept", "twice", "named", "paused"
+    acl = "- {{principal: 'User:{}', resource: {{type: topic, name: t}}, operation: Read}}\n".format
     site.apply(write("before.yaml", "users:\n" + "".join(f"- {{name: {name}, password: {{env: P}}}}\n" for name in names)
-                     + "acls: [{principal: 'User:cert', resource: {type: topic, name: t}, operation: Read}]"), P="p").require()
+                     + "acls:\n" + acl("cert") + acl("paused")), P="p").require()
     tls = "authentication: {type: tls}"
-    write("u.yaml", "users: [{name: twice}]\n" + manifest("KafkaUser", "cert", f"{{{tls}, {rights}}}") + manifest("KafkaUser", "none", f"{{{rights}}}")
-          + "".join(manifest("KafkaUser", name, f"{{{tls}}}") for name in ("bare", "kept", "twice")))
+    write("u.yaml", "users: [{name: twice}]\nacls:\n" + acl("named")
+          + manifest("KafkaUser", "cert", f"{{{tls}, {rights}}}") + manifest("KafkaUser", "none", f"{{{rights}}}")
+          + manifest("KafkaUser", "paused", f"{{{tls}}}", "annotations: {strimzi.io/pause-reconciliation: 'true'}")
+          + "".join(manifest("KafkaUser", name, f"{{{tls}}}") for name in ("bare", "kept", "twice", "named")))
     check.says("without --prune", site.apply("u.yaml"), 0, *(f"{name} can still log in" for name in names[:4]), "remain: 1 (cert)")
     got = site.apply("u.yaml --prune users --keep kept")
     check.says("--prune users", got, 0, "Applied 4 changes", "kept can still log in")
-    check("no note contradicts the plan", "is not pruned" not in got.text)
-    check.equal("the passwords that remain", [name for name in names if site.logs_in(name, "p")], ["kept", "twice"])
-    check.equal("the ACLs", site.acls(), ["User:CN=cert ALLOW READ t", "User:none ALLOW READ t"])
+    check("no note contradicts the plan", not any(f"User:{name} is not pruned" in got.text for name in names[:3]))
+    check.equal("the passwords that remain", [name for name in names if site.logs_in(name, "p")], ["kept", "twice", "named", "paused"])
+    check.equal("the ACLs", site.acls(), [f"User:{name} ALLOW READ t" for name in ("CN=cert", "named", "none", "paused")])
 
 
 def test_later_attempts(start_node, port, check):

@@ -3,6 +3,7 @@
  * An attempt connects, makes a plan, validates it, prints it, sends it, and waits until a new plan is empty. If
  * something that can pass gets in the way, the next attempt starts from the cluster's state again. That one rule covers
  * a cluster that is starting, a failover, and other runs at the same time. */
+#include <sys/stat.h>
 #include "src/cmd/apply/plan.h"
 #include "src/cmd/client/request/retry.h"
 #include "src/cmd/client/settings.h"
@@ -326,14 +327,19 @@ static int
 read_options(struct run *r)
 {
 	const struct cmd_args *a = r->s.args;
-	const char *login = cmd_text(a, "login-config");
+	const char *login = cmd_text(a, "login-config"), *secrets = cmd_text(a, "secrets");
+	struct stat st;
 
 	if (!cmd_given(a, "file") || a->rest_count > 0)
 		return cmd_fail(a, "put --file before each file or folder, or use --file - for standard input");
 	if (cmd_require(a, "bootstrap-server", (const char *)NULL) != 0)
 		return 1;
-	if (cmd_given(a, "generate-passwords") && !cmd_given(a, "secrets"))
+	if (cmd_given(a, "generate-passwords") && secrets == NULL)
 		return cmd_fail(a, "--generate-passwords requires --secrets, the folder in which they are saved");
+	int wrong = secrets == NULL ? 0 : stat(secrets, &st) != 0 ? errno : S_ISDIR(st.st_mode) ? 0 : ENOTDIR;
+	if (wrong != 0 && (wrong != ENOENT || !cmd_given(a, "generate-passwords")))
+		return cmd_fail(a, "cannot use the --secrets folder %s: %s. Correct the path, or remove the option", secrets,
+		    strerror(wrong));
 	if (cmd_number(a, "timeout", 60) < 1)
 		return cmd_fail(a, "--timeout must be at least 1 second");
 	if (read_prune(&r->s) != 0 || !cmd_props_from(a, &r->props, cmd_text(a, "command-config"))

@@ -71,7 +71,7 @@ struct cmd_apply_input {
 	struct rk_set principals;    /* of the users and the ACLs; value 1: of an unmanaged user */
 	const char *strimzi_cluster; /* may be set: manifests with the label of another cluster are skipped */
 	const char *first_cluster;
-	struct rk_set skipped;  /* the topic names and principals of the manifests for other clusters */
+	struct rk_set skipped;  /* the topic names and principals of other clusters' manifests, and unmanaged users */
 	size_t objects;         /* topics, users, ACLs and Kubernetes objects, with the repeated and the skipped ones */
 	const char *empty_file; /* the first file or folder that added no object */
 	struct cmd_apply_messages errors, notes;

@@ -4,6 +4,7 @@
  * usable response, and the client has the reason. What is wrong with a declaration goes to the input's errors. */
 #ifndef CMD_APPLY_PLAN_H
 #define CMD_APPLY_PLAN_H
+#include "src/access/authn/regex.h"
 #include "src/cmd/apply/input.h"
 #include "src/cmd/client/client.h"
 
@@ -61,10 +62,12 @@ cmd_apply_change(struct cmd_apply *s, enum cmd_apply_action action, struct cmd_a
 	return to;
 }
 
+/* Unlike cmd_regex_is, this counts a name as a match if the expression runs out of steps on it. */
 static inline bool
 cmd_apply_keeps(const struct cmd_apply *s, struct rk_str name)
 {
-	return s->keep != NULL && cmd_regex_is(s->keep, name);
+	return s->keep != NULL && name.len >= 0
+	    && access_regex_whole((const struct access_regex *)s->keep, name) != ACCESS_DIFFERS;
 }
 
 static inline void

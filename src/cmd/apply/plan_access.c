@@ -2,7 +2,6 @@
  *
  * Kafka's API tells neither the super users nor the principals of the nodes. But a super user needs no ACL, and any
  * other node or administrator has one on the cluster. So a user is pruned only if its ACLs show an application. */
-#include <unistd.h>
 #include "protocol/gen/describe_client_quotas.h"
 #include "protocol/gen/describe_user_scram_credentials.h"
 #include "src/cmd/apply/plan.h"
@@ -148,18 +147,14 @@ plan_missing_secret(struct cmd_apply *s, struct cmd_apply_user *u, uint32_t has)
 	const char *folder = cmd_text(s->args, "secrets");
 	const char *file = folder == NULL ? ""
 	    : rk_arena_print(&s->client.arena, "%s/%s/%s", folder, u->secret, u->secret_key).at;
-	bool generate = cmd_given(s->args, "generate-passwords");
 
-	if (folder != NULL && !generate && access(folder, F_OK) != 0)
-		cmd_apply_error(&s->in, u->at, "cannot look for the password of %s in the --secrets folder %s: %s", u->name, folder,
-		    strerror(errno));
-	else if ((has & u->mechanisms) != 0)
+	if ((has & u->mechanisms) != 0)
 		cmd_apply_note(&s->in, u->at, "the password of %s is unchanged, because the input has no Secret %s, and %s%s",
 		    u->name, u->secret, folder == NULL ? "--secrets is not given" : "there is no file ", file);
 	else if (has != 0)
 		cmd_apply_error(&s->in, u->at, "the user %s has a password only for SCRAM-SHA-256, and a generated one would "
 		    "lock out its clients. Put its password in a Secret %s with the key password", u->name, u->secret);
-	else if (generate)
+	else if (cmd_given(s->args, "generate-passwords"))
 		plan_new_password(s, u, CMD_SCRAM_512, rk_arena_print(&s->client.arena, "generated in %s", file).at);
 	else
 		cmd_apply_error(&s->in, u->at, "the user %s has no password yet, and Strimzi's operator would generate one. "
@@ -268,21 +263,22 @@ plan_user_deletion(struct cmd_apply *s, const struct state *now, struct rk_str u
 		plan_quotas(s, now, name, NULL);
 }
 
-/* Strimzi deletes the password of a KafkaUser that no longer uses SCRAM. Another entry may declare that name. */
+/* Strimzi deletes the password of a KafkaUser that no longer uses SCRAM. After a change to TLS, the name without
+ * CN= is another principal, which stays if the files name it too. */
 static void
 plan_former_password(struct cmd_apply *s, const struct state *now, const struct cmd_apply_user *u)
 {
 	struct rk_str name = rk_str_of(u->scram_name), principal = rk_arena_print(&s->client.arena, "User:%s", name.at);
 	bool renamed = !rk_str_is(name, u->name);
 
-	if (value_in(&now->passwords, name) == 0 || (renamed && rk_set_find(&s->in.user_names, name, 0) != NULL))
+	if (value_in(&now->passwords, name) == 0 || (renamed && rk_set_find(&s->in.principals, principal, 0) != NULL))
 		return;
 	bool stays = is_protected(s, now, principal);
 	if (stays || !s->prune[CMD_PRUNE_USERS])
 		cmd_apply_note(&s->in, u->at, "%s can still log in with a password, although this KafkaUser "
 		    "has none. %s removes it", name.at,
 		    stays ? "rookery security add-user --delete" : "--prune users");
-	else if (rk_set_find(&s->in.principals, principal, 0) != NULL || value_in(&now->principals, principal) == 0)
+	else if (!renamed || value_in(&now->principals, principal) == 0)
 		plan_user_deletion(s, now, name); /* otherwise plan_undeclared finds the user by its ACLs */
 }
 

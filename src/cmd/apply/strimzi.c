@@ -71,6 +71,8 @@ read_user(struct cmd_apply_input *in, const struct cmd_yaml *name, const struct 
 		return;
 	u.at = name->at;
 	u.scram_name = type == SCRAM ? NULL : u.name;
+	if (unmanaged) /* it may still have the password and the ACLs that it had before a change to TLS */
+		rk_set_add(&in->skipped, rk_arena_print(&in->arena, "User:%s", u.name), 0);
 	if (type == TLS || type == TLS_EXTERNAL)
 		u.name = rk_arena_print(&in->arena, "CN=%s", u.name).at;
 	if (type == TLS && !unmanaged)
