@@ -227,6 +227,7 @@ def test_strimzi(site, check):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s1"}, "data": {"pw": base64.b64encode(b"one").decode()}}
     write("k8s/sub/list.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": [secret]}, indent="\t"))
     check.says("a missing Secret", site.apply("k8s"), 1, "k8s/a.yaml, line 30: the password of mounted is in the Secret s2")
+    check.says("is not generated", site.apply("k8s --secrets secrets --generate-passwords"), 1, "in the Secret s2", "save the password in the file secrets/s2/pw")
     write("secrets/s2/pw", "two")
     check.says("a user without a password", site.apply("k8s --secrets secrets"), 1, "line 34: the user generated has no password", "--generate-passwords")
     options = "k8s --secrets secrets --generate-passwords"

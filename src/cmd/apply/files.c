@@ -128,8 +128,11 @@ from_file(struct cmd_apply_input *in, struct cmd_apply_user *u, const char *path
 	else if (u->file != NULL)
 		cmd_apply_error(in, u->password_at, "cannot read the file with the password of %s: %s. A relative path "
 		    "starts at the folder of the YAML file", u->name, errno == EILSEQ ? "it is not UTF-8 text" : strerror(errno));
-	else if (errno != ENOENT || !u->own_secret)
+	else if (errno != ENOENT)
 		cmd_apply_error(in, u->password_at, "cannot read the password of %s: %s", u->name, why);
+	else if (!u->own_secret)
+		cmd_apply_error(in, u->password_at, "the password of %s is in the Secret %s: add that Secret to the input, "
+		    "or save the password in the file %s", u->name, u->secret, path);
 	rk_mem_put(text);
 }
 
