@@ -226,6 +226,73 @@ START_TEST(listeners_follow_from_those_advertised)
 }
 END_TEST
 
+START_TEST(a_misspelling_of_the_default_listeners_is_a_warning)
+{
+	static char advertised[] = "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1";
+
+	ck_assert(READ("KAFKA_LISTNERS=PLAINTEXT://0.0.0.0:1", advertised));
+	ck_assert_ptr_nonnull(strstr(said, "is ignored: use KAFKA_LISTENERS"));
+	ck_assert(!READ("KAFKA_LISTNERS=PLAINTEXT://127.0.0.1:1", advertised));
+	ck_assert(!READ("KAFKA_LISTNERS=PLAINTEXT://:2", advertised));
+	ck_assert(!READ("KAFKA_LISTNERS=SSL://:1", advertised));
+}
+END_TEST
+
+START_TEST(variables_of_zookeeper_mode_keep_their_meaning)
+{
+	ck_assert(READ("ZOOKEEPER_CONNECT=z:1", "KAFKA_BROKER_ID=-1"));
+	ck_assert_str_eq(vars.zookeeper.value, "z:1");
+	ck_assert_str_eq(get("advertised.listeners"), "(not set)");
+	ck_assert_str_eq(get("broker.id"), "1");
+	ck_assert(READ("KAFKA_ADVERTISED_HOST_NAME=a", "KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:2"));
+	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://a:2");
+	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:9093", "KAFKA_LISTENERS=PLAINTEXT://:9094"));
+	ck_assert_str_eq(get("controller.quorum.voters"), "1@127.0.0.1:9095");
+	ck_assert(READ("KAFKA_ADVERTISED_HOST_NAME=a", "KAFKA_LISTENERS=SSL://:2"));
+	ck_assert_str_eq(get("advertised.listeners"), "(not set)");
+}
+END_TEST
+
+START_TEST(an_added_controller_listener_is_protected_like_the_inter_broker_one)
+{
+	static char listeners[] = "KAFKA_LISTENERS=A://:1,B://:2",
+	    map[] = "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:SASL_SSL,B:PLAINTEXT",
+	    login[] = "KAFKA_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG=x";
+
+	ck_assert(READ(listeners, map, login, "KAFKA_INTER_BROKER_LISTENER_NAME=A",
+	    "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL=PLAIN"));
+	ck_assert_str_eq(get("listener.security.protocol.map"), "A:SASL_SSL,B:PLAINTEXT,CONTROLLER:SASL_SSL");
+	ck_assert_str_eq(get("listener.name.controller.plain.sasl.jaas.config"), "x");
+	ck_assert_str_eq(get("sasl.mechanism.controller.protocol"), "PLAIN");
+	ck_assert(READ(listeners, map, login, "KAFKA_INTER_BROKER_LISTENER_NAME=B"));
+	ck_assert_str_eq(get("listener.security.protocol.map"), "A:SASL_SSL,B:PLAINTEXT,CONTROLLER:PLAINTEXT");
+	ck_assert_str_eq(get("listener.name.controller.plain.sasl.jaas.config"), "(not set)");
+	ck_assert(READ("KAFKA_LISTENERS=SSL://:1", "KAFKA_SECURITY_INTER_BROKER_PROTOCOL=SSL"));
+	ck_assert_ptr_nonnull(strstr(get("listener.security.protocol.map"), ",CONTROLLER:SSL"));
+}
+END_TEST
+
+START_TEST(a_node_that_no_other_can_join_has_one_replica)
+{
+	static char roles[] = "KAFKA_PROCESS_ROLES=broker,controller", named[] = "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1",
+	    local[] = "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:1";
+	/* The voters, the advertised listeners, one more variable, and the replication factor. */
+	static char *const cases[][4] = {
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:2", named, "A=", "1"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "A=", "1"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3", "3"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_INTER_BROKER_LISTENER_NAME=B", "(not set)"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", named, "A=", "(not set)"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:2,2@localhost:3", local, "A=", "(not set)"},
+	};
+
+	for (uint32_t i = 0; i < rk_countof(cases); i++) {
+		ck_assert(READ(roles, cases[i][0], cases[i][1], cases[i][2]));
+		ck_assert_str_eq(get("offsets.topic.replication.factor"), cases[i][3]);
+	}
+}
+END_TEST
+
 START_TEST(bitnamis_prefix_applies_unless_the_rest_is_complete)
 {
 	static char roles[] = "KAFKA_PROCESS_ROLES=broker", names[] = "KAFKA_CONTROLLER_LISTENER_NAMES=C";
@@ -369,6 +436,8 @@ main(void)
 	    bitnamis_prefix_applies_unless_the_rest_is_complete, secrets_come_from_their_folder,
 	    retention_that_was_ignored_stays_ignored, a_lost_quorum_variable_makes_no_standalone_node,
 	    an_explicit_key_store_needs_a_trust_store_too, a_message_is_traced_to_its_variable,
+	    a_misspelling_of_the_default_listeners_is_a_warning, variables_of_zookeeper_mode_keep_their_meaning,
+	    an_added_controller_listener_is_protected_like_the_inter_broker_one, a_node_that_no_other_can_join_has_one_replica,
 	    there_is_a_limit};
 
 	return claims("vars", all, rk_countof(all), before, after);

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include "base/formats/text.h"
 #include "src/cmd/server/server_vars.h"
+#include "src/config/network/addresses.h"
 
 #define PREFIX "KAFKA_"
 #define BITNAMI_PREFIX "KAFKA_CFG_"
@@ -9,7 +10,8 @@
 enum {
 	SLIP = 2,  /* letters that a finger gets wrong */
 	QUOTE = 6, /* a shorter value may stand in a message by chance */
-	OURS = 48 + 5 * CONF_LISTENERS /* settings that are added here and in server_bitnami.c */
+	OURS = 48 + 5 * CONF_LISTENERS,  /* settings that are added here and in server_bitnami.c */
+	ROOM = 2 * (CMD_VARS_MAX + OURS) /* any of them may be copied for the controller listener */
 };
 
 /* What Kubernetes tells of a service. */
@@ -52,16 +54,10 @@ static const struct secret {
     {"ssl.truststore.credentials", "ssl.truststore.password", true},
 };
 
-/* The defaults of a single node, and of any node with Bitnami's variables. */
-static const char *const defaults[][2] = {
-    {"process.roles", "broker,controller"},
-    {"controller.listener.names", "CONTROLLER"},
-    {"offsets.topic.replication.factor", "1"},
-    {"transaction.state.log.replication.factor", "1"},
-    {"transaction.state.log.min.isr", "1"},
-    {"share.coordinator.state.topic.replication.factor", "1"},
-    {"share.coordinator.state.topic.min.isr", "1"},
-};
+/* These keys default to 1 on a single node, and on any node with Bitnami's variables. */
+static const char *const one_replica[] = {"offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor", "transaction.state.log.min.isr",
+    "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"};
 
 /* When a misspelled variable for a key stops the start. Any other misspelling is a warning. */
 enum when { ALWAYS, WITH_TLS, WITH_SASL, WITH_AUTHORIZER, WITHOUT_LISTENERS, WITHOUT_ROLES, WITHOUT_QUORUM };
@@ -374,6 +370,35 @@ is_inter_broker_default(const struct cmd_vars *e, const char *key, const char *t
 	    && *configured(e, name) == 0 && *configured(e, protocol) == 0 && !cmd_vars_listener_uses(e, text, "SASL");
 }
 
+/* The same listeners with no host, which means every address. only: the one host to remove, or NULL for any. */
+static const char *
+without_hosts(struct rk_arena *a, const char *listeners, const char *only)
+{
+	char *all = room(a, strlen(listeners)), *to = all;
+
+	for (const char *p = listeners; *p != 0;) {
+		size_t len = strcspn(p, ",");
+		const char *host = memmem(p, len, "://", 3), *port = memrchr(p, ':', len);
+		if (host != NULL && port > host
+		    && (only == NULL || rk_str_is((struct rk_str){host + 3, (int32_t)(port - host - 3)}, only))) {
+			to = mempcpy(to, p, (size_t)(host + 3 - p));
+			len -= (size_t)(port - p);
+			p = port;
+		}
+		len += p[len] == ',';
+		to = mempcpy(to, p, len);
+		p += len;
+	}
+	return all;
+}
+
+static bool
+is_listeners_default(const struct cmd_vars *e, const char *key, const char *text)
+{
+	return strcmp(key, "listeners") == 0 && *configured(e, key) == 0 && strcmp(without_hosts(e->arena, text, "0.0.0.0"),
+	    without_hosts(e->arena, configured(e, "advertised.listeners"), NULL)) == 0;
+}
+
 /* Reports a variable that was meant for the key (NULL: for CLUSTER_ID). Returns false if the correct variable is set
  * too, because then the similar name has some other purpose. */
 static bool
@@ -385,7 +410,8 @@ mistyped(struct cmd_vars *e, const char *name, const char *text, const char *key
 
 	if (is_set(e, right) || is_set(e, plain))
 		return false;
-	if (key != NULL && *text != 0 && is_essential(e, key) && !is_inter_broker_default(e, key, text)) {
+	if (key != NULL && *text != 0 && is_essential(e, key) && !is_inter_broker_default(e, key, text)
+	    && !is_listeners_default(e, key, text)) {
 		WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
 		return true;
 	}
@@ -522,7 +548,7 @@ set(struct cmd_vars *e, const char *variable, const char *key, const char *value
 {
 	struct cmd_setting *s = find(e, rk_str_of(key));
 
-	rk_assert(e->count < CMD_VARS_MAX + OURS);
+	rk_assert(e->count < ROOM);
 	if (s == NULL)
 		e->at[e->count++] = (struct cmd_setting){variable, key, value};
 	else if (strcmp(s->value, value) != 0)
@@ -637,27 +663,6 @@ cmd_vars_default(struct cmd_vars *e, const char *variable, const char *key, cons
 		set(e, variable, key, value);
 }
 
-/* The same listeners on every address. */
-static const char *
-listeners_for(struct rk_arena *a, const char *advertised)
-{
-	char *all = room(a, strlen(advertised)), *to = all;
-
-	for (const char *p = advertised; *p != 0;) {
-		size_t len = strcspn(p, ",");
-		const char *host = memmem(p, len, "://", 3), *port = memrchr(p, ':', len);
-		if (host != NULL && port > host) {
-			to = mempcpy(to, p, (size_t)(host + 3 - p));
-			len -= (size_t)(port - p);
-			p = port;
-		}
-		len += p[len] == ',';
-		to = mempcpy(to, p, len);
-		p += len;
-	}
-	return all;
-}
-
 static bool
 has_quorum(const struct cmd_vars *e)
 {
@@ -704,12 +709,24 @@ refuse_ignored_membership(struct cmd_vars *e)
 }
 
 static void
+default_to_one_replica(struct cmd_vars *e)
+{
+	for (uint32_t i = 0; i < rk_countof(one_replica); i++)
+		cmd_vars_default(e, NULL, one_replica[i], "1");
+}
+
+static void
 add_defaults(struct cmd_vars *e)
 {
+	struct cmd_setting *former = find(e, rk_lit("broker.id")); /* node.id's former name */
+
 	refuse_ignored_membership(e);
-	cmd_vars_default(e, NULL, "node.id", cmd_vars_value(e, "broker.id", "1")); /* node.id's former name */
-	for (uint32_t i = 0; i < rk_countof(defaults); i++)
-		cmd_vars_default(e, NULL, defaults[i][0], defaults[i][1]);
+	if (former != NULL && strcmp(former->value, "-1") == 0) /* ZooKeeper would generate an ID */
+		former->value = cmd_vars_value(e, "node.id", "1");
+	cmd_vars_default(e, NULL, "node.id", cmd_vars_value(e, "broker.id", "1"));
+	cmd_vars_default(e, NULL, "process.roles", "broker,controller");
+	cmd_vars_default(e, NULL, "controller.listener.names", "CONTROLLER");
+	default_to_one_replica(e);
 }
 
 /* The rest of a list's item "NAME:REST", from its colon; null if there is no such item. */
@@ -735,43 +752,116 @@ own_controller(const struct cmd_vars *e)
 	return rk_arena_print(e->arena, "127.0.0.1%s", port).at;
 }
 
+static const char *
+inter_broker_listener(const struct cmd_vars *e)
+{
+	return cmd_vars_value(e, "inter.broker.listener.name",
+	    cmd_vars_value(e, "security.inter.broker.protocol", "PLAINTEXT"));
+}
+
 /* Variables for ZooKeeper mode have no controller listener, and may use its usual port for clients. */
 static void
 add_controller_listener(struct cmd_vars *e, struct cmd_setting *listeners)
 {
-	struct cmd_setting *map = find(e, rk_lit("listener.security.protocol.map"));
+	const char *used = rk_arena_print(e->arena, "%s,%s", listeners->value,
+	    cmd_vars_value(e, "advertised.listeners", "")).at;
 	int port = 9093;
 
-	while (strstr(listeners->value, rk_arena_print(e->arena, ":%d", port).at) != NULL)
+	while (strstr(used, rk_arena_print(e->arena, ":%d", port).at) != NULL)
 		port++;
 	listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://127.0.0.1:%d", listeners->value, port).at;
-	if (map != NULL && *map->value != 0 && strchr(map->value, '$') == NULL && item_named(map->value, "CONTROLLER").len < 0
-	    && !node_uses(e, "SSL") && !node_uses(e, "SASL"))
-		map->value = rk_arena_print(e->arena, "%s,CONTROLLER:PLAINTEXT", map->value).at;
 }
 
-/* What a cluster of one needs, and the variables have not said. */
+/* In ZooKeeper mode, the controller uses the inter-broker listener. The added listener therefore gets the protocol and
+ * the settings of that one, unless the map has an entry for it. No certificate is for its loopback address. */
 static void
+secure_controller_listener(struct cmd_vars *e)
+{
+	static const char map_key[] = "listener.security.protocol.map";
+	const char *name = inter_broker_listener(e);
+	const char *map = cmd_vars_value(e, map_key, conf_row_find(CONF_BROKERS, rk_str_of(map_key))->def);
+	struct rk_str protocol = item_named(map, name), prefix = rk_arena_print(e->arena, "listener.name.%s.", name);
+
+	if (protocol.len < 0 || strchr(map, '$') != NULL || item_named(map, "CONTROLLER").len >= 0)
+		return;
+	cmd_vars_default(e, NULL, map_key, map);
+	find(e, rk_str_of(map_key))->value = rk_arena_print(e->arena, "%s,CONTROLLER%.*s", map, protocol.len, protocol.at).at;
+	if (has_word(protocol, "SSL"))
+		cmd_vars_default(e, NULL, "listener.name.controller.ssl.endpoint.identification.algorithm", "");
+	if (has_word(protocol, "SASL"))
+		cmd_vars_default(e, NULL, "sasl.mechanism.controller.protocol",
+		    cmd_vars_value(e, "sasl.mechanism.inter.broker.protocol", NULL));
+	for (const struct cmd_setting *s = e->at, *end = s + e->count; s < end; s++)
+		if (strncasecmp(s->key, prefix.at, (size_t)prefix.len) == 0)
+			cmd_vars_default(e, s->variable,
+			    rk_arena_print(e->arena, "listener.name.controller.%s", s->key + prefix.len).at, s->value);
+}
+
+/* The names in Bitnami's and Debezium's images count even where they set nothing. */
+static struct cmd_setting
+zookeeper_address(const struct cmd_vars *e)
+{
+	static const char *const names[] = {BITNAMI_PREFIX "ZOOKEEPER_CONNECT", "ZOOKEEPER_CONNECT"};
+	const struct cmd_setting *s = cmd_vars_find(e, "zookeeper.connect");
+	struct cmd_setting found = s != NULL && *s->value != 0 ? *s : (struct cmd_setting){0};
+
+	for (uint32_t i = 0; i < rk_countof(names) && found.value == NULL; i++)
+		found = (struct cmd_setting){names[i], "zookeeper.connect", cmd_vars_variable(e, names[i])};
+	return found;
+}
+
+/* What a cluster of one needs, and the variables have not said. True: it has added a listener to the given ones. */
+static bool
 fill_in_alone(struct cmd_vars *e)
 {
 	struct cmd_setting *listeners = find(e, rk_lit("listeners"));
+	bool added = false;
 
 	if (has_quorum(e)) {
 		WRONG(e, "a controller quorum is configured, but KAFKA_PROCESS_ROLES is not set: set it to broker, "
 		    "controller or broker,controller");
-		return;
+		return false;
 	}
 	e->alone = true;
+	e->zookeeper = zookeeper_address(e);
 	if (listeners == NULL) {
-		set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
+		if (e->zookeeper.value == NULL) /* the images for ZooKeeper mode advertise the container's address */
+			set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
 		set(e, NULL, "listeners", "PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093");
 	} else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL) {
 		add_controller_listener(e, listeners);
+		added = true;
 	}
 	add_defaults(e);
 	const struct cmd_setting *node = find(e, rk_lit("node.id"));
 	set(e, node->variable, "controller.quorum.voters",
 	    rk_arena_print(e->arena, "%s@%s", node->value, own_controller(e)).at);
+	return added;
+}
+
+/* Whether the text ends in a loopback host and a port, after the separator. */
+static bool
+has_loopback_host(const struct cmd_vars *e, struct rk_str text, const char *separator)
+{
+	const char *host = text.len > 0 ? strstr(rk_arena_str(e->arena, text).at, separator) : NULL;
+	const char *port = host != NULL ? strrchr(host += strlen(separator), ':') : NULL;
+
+	return port != NULL && conf_host_is_loopback(rk_arena_str(e->arena, (struct rk_str){host, (int32_t)(port - host)}).at);
+}
+
+/* Whether the node is the only controller, and has a loopback address for that role or for replication. Other
+ * containers are then not meant to join, so Kafka's default of three replicas would keep groups from ever working. */
+static bool
+is_closed_cluster(const struct cmd_vars *e)
+{
+	const char *roles = cmd_vars_value(e, "process.roles", "");
+	const char *quorum = cmd_vars_value(e, "controller.quorum.voters", "");
+	struct rk_str advertised = item_named(cmd_vars_value(e, "advertised.listeners", ""), inter_broker_listener(e));
+
+	if (strstr(roles, "broker") == NULL || strstr(roles, "controller") == NULL || *quorum == 0
+	    || strchr(quorum, ',') != NULL)
+		return false;
+	return has_loopback_host(e, rk_str_of(quorum), "@") || has_loopback_host(e, advertised, "://");
 }
 
 /* Bitnami's image applies the variables to Kafka's sample configuration. */
@@ -795,31 +885,35 @@ advertise_host_name(struct cmd_vars *e)
 {
 	struct cmd_setting *host = find(e, rk_lit("advertised.host.name"));
 	const char *port = cmd_vars_variable(e, "KAFKA_ADVERTISED_PORT");
+	const char *listeners = cmd_vars_value(e, "listeners", "PLAINTEXT://:9092");
 
-	if (host == NULL || *host->value == 0)
+	if (host == NULL || *host->value == 0 || strncmp(listeners, "PLAINTEXT://", 12) != 0 || strchr(listeners, ',') != NULL)
 		return;
 	host->key = "advertised.listeners";
-	host->value = rk_arena_print(e->arena, "PLAINTEXT://%s:%s", host->value, port != NULL ? port : "9092").at;
+	host->value = rk_arena_print(e->arena, "PLAINTEXT://%s:%s", host->value,
+	    port != NULL ? port : strrchr(listeners, ':') + 1).at;
 }
 
 static void
 fill_in(struct cmd_vars *e, const struct cmd_props *file)
 {
-	if (file == NULL && said(e, NULL, "process.roles") == NULL && said(e, NULL, "listeners") == NULL
-	    && said(e, NULL, "advertised.listeners") == NULL)
+	if (file == NULL && said(e, NULL, "process.roles") == NULL && said(e, NULL, "advertised.listeners") == NULL)
 		advertise_host_name(e);
 	const struct cmd_setting *advertised = find(e, rk_lit("advertised.listeners"));
 
 	if (e->bitnami && file == NULL && (has_quorum(e) || said(e, NULL, "process.roles") != NULL))
 		fill_in_bitnami(e);
 	if (advertised != NULL && said(e, file, "listeners") == NULL)
-		set(e, advertised->variable, "listeners", listeners_for(e->arena, advertised->value));
+		set(e, advertised->variable, "listeners", without_hosts(e->arena, advertised->value, NULL));
 	if (said(e, file, "log.dirs") == NULL && said(e, file, "log.dir") == NULL)
 		set(e, NULL, "log.dirs", e->data_dir != NULL ? e->data_dir(e->bitnami) : CMD_DATA_DIR);
-	if (file == NULL && said(e, file, "process.roles") == NULL)
-		fill_in_alone(e);
+	bool added_listener = file == NULL && said(e, file, "process.roles") == NULL && fill_in_alone(e);
+	if (file == NULL && is_closed_cluster(e))
+		default_to_one_replica(e);
 	if (e->bitnami && !e->file_only)
 		cmd_bitnami_secure(e);
+	if (added_listener)
+		secure_controller_listener(e);
 }
 
 /* The variables for formatting still apply, and so do those for rookery's own keys. */
@@ -841,7 +935,7 @@ cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 	e->bitnami = e->bitnami || is_for_bitnami(e);
 	struct cmd_regex *others = cmd_regex_new(e->bitnami && !e->file_only
 	    ? rk_arena_print(e->arena, "%s|%s", not_settings, bitnami_own).at : not_settings, why, sizeof why);
-	e->at = rk_arena_get(e->arena, CMD_VARS_MAX + OURS, sizeof *e->at);
+	e->at = rk_arena_get(e->arena, ROOM, sizeof *e->at);
 	rk_assert(others != NULL && e->at != NULL);
 	for (char *const *v = e->all; *v != NULL && e->count + e->errors + e->ignored <= CMD_VARS_MAX; v++) {
 		const char *is = strchr(*v, '=');

@@ -27,6 +27,7 @@ struct cmd_vars {
 	bool bitnami; /* Bitnami's variables apply; the caller sets it if the file is in Bitnami's place */
 	bool file_only; /* set by the caller: with this file, Bitnami's image takes no config from a variable */
 	bool alone;   /* the settings of a single-node cluster were added */
+	struct cmd_setting zookeeper; /* with alone, the ZooKeeper address, even if it is no setting; else its value is NULL */
 	const struct cmd_props *file; /* only during cmd_vars_read */
 	struct cmd_setting *at;
 	uint32_t count, errors, ignored;

@@ -3,32 +3,43 @@
  * With such variables, a container becomes a single-node cluster, which is right only for a sole broker. So of the new
  * nodes with one ZooKeeper address, at most one may start. IDs are unique, so that is the one with the ID 1. A sole
  * broker often has the ID 0 or none, and then the very variables of one of several. It starts only if a UDP broadcast
- * would reach the others, and finds none. A ZooKeeper on loopback is shared only within a network namespace, where an
- * abstract socket serves as a lock. A node with data always starts. ZooKeeper itself is never contacted. */
+ * would reach the others, and finds none. A higher ID suggests others, so it needs more evidence: no broker beyond the
+ * broadcast could reach its inter-broker address. A ZooKeeper on loopback is shared only within a network namespace,
+ * where an abstract socket serves as a lock. A node with data always starts, and running nodes that find each other log
+ * an error. ZooKeeper itself is never contacted. */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <linux/ethtool.h>
+#include <linux/sockios.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/un.h>
 #include "src/cmd/server/server.h"
+#include "src/config/network/addresses.h"
 #include "src/host/world.h"
 
 #define ADVICE "rookery has no ZooKeeper mode, so each container would become a separate cluster. For one cluster, " \
     "replace the ZooKeeper variable with KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS and a " \
     "controller listener. For a separate cluster, remove it"
-enum { PORT = 2181, QUERIES = 10, QUERY_MS = 100 };
+enum { PORT = 2181, QUERIES = 10, QUERY_MS = 100, REPORT_MS = 60000 };
+
+/* A new node queries. A running node responds to a query, and to the announcement with which another one starts. */
+enum kind { RESPONSE, QUERY, ANNOUNCEMENT };
 
 struct message {
 	uint64_t cluster; /* a hash of the ZooKeeper address */
 	uint64_t sender;  /* random */
-	uint64_t is_query;
+	uint64_t kind;
 };
 
 /* Static, because the thread runs until the process exits. */
 static struct {
 	int fd;
 	struct message own;
+	char variable[40];
 } beacon;
 
 /* The value is "host:port,host:port/chroot". The order of the servers does not matter. */
@@ -74,23 +85,73 @@ is_on_own_network(in_addr_t ip)
 	return found;
 }
 
+static bool
+resolve(const char *host, in_addr_t *ip)
+{
+	struct addrinfo *found;
+
+	if (getaddrinfo(host, NULL, &(struct addrinfo){.ai_family = AF_INET}, &found) != 0)
+		return false;
+	*ip = ip_of(found->ai_addr);
+	freeaddrinfo(found);
+	return true;
+}
+
 /* Other brokers are where ZooKeeper can be reached from. A name that does not resolve is a Compose service that was
  * removed, and those share one network. Pods do not. */
 static bool
 broadcast_reaches_all(struct cmd_server *s, const char *address)
 {
-	const char *host = rk_arena_print(&s->arena, "%.*s", (int)strcspn(address, ":,/"), address).at;
-	struct addrinfo *found;
+	char **server;
+	uint32_t count = cmd_split(&s->arena, address, ',', &server);
+	in_addr_t ip;
 
 	if (is_loopback(address))
 		return true;
 	if (getenv("KUBERNETES_SERVICE_HOST") != NULL)
 		return false;
-	if (getaddrinfo(host, NULL, &(struct addrinfo){.ai_family = AF_INET}, &found) != 0)
-		return true;
-	bool near = is_on_own_network(ip_of(found->ai_addr));
-	freeaddrinfo(found);
-	return near;
+	for (uint32_t i = 0; i < count; i++) {
+		server[i][strcspn(server[i], ":/")] = 0;
+		if (resolve(server[i], &ip) && !is_on_own_network(ip))
+			return false;
+	}
+	return true;
+}
+
+/* A container's link to a bridge of its host is a veth device with Ethernet's MTU, or with Docker Desktop's. An overlay
+ * network spans hosts without carrying broadcasts, and its headers reduce the MTU. */
+static bool
+leads_to_host_bridge(const char *interface)
+{
+	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
+	struct ifreq request = {.ifr_data = (void *)&info};
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	if (fd < 0)
+		return false;
+	snprintf(request.ifr_name, sizeof request.ifr_name, "%s", interface);
+	bool known = ioctl(fd, SIOCETHTOOL, &request) == 0 && ioctl(fd, SIOCGIFMTU, &request) == 0;
+	close(fd);
+	return known && strcmp(info.driver, "veth") == 0 && (request.ifr_mtu == 1500 || request.ifr_mtu == 65535);
+}
+
+/* The brokers of a cluster connect to each other's inter-broker address. True: only this host can reach it. */
+static bool
+has_private_address(const struct conf *c)
+{
+	struct conf_listener l;
+	struct ifaddrs *all;
+	in_addr_t ip;
+
+	if (!conf_reaches(c, false, &l) || l.advertised_host == NULL || !resolve(l.advertised_host, &ip)
+	    || getifaddrs(&all) != 0)
+		return false;
+	bool found = conf_host_is_loopback(l.advertised_host);
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next)
+		if (i->ifa_addr != NULL && i->ifa_addr->sa_family == AF_INET && ip_of(i->ifa_addr) == ip)
+			found |= leads_to_host_bridge(i->ifa_name);
+	freeifaddrs(all);
+	return found;
 }
 
 /* The process holds the lock until it exits. */
@@ -106,11 +167,12 @@ lock_address(const char *address)
 }
 
 static bool
-open_beacon(const char *address)
+open_beacon(const struct cmd_setting *address)
 {
 	struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(PORT)};
 
-	beacon.own.cluster = hash_of_address(address);
+	snprintf(beacon.variable, sizeof beacon.variable, "%s", address->variable);
+	beacon.own.cluster = hash_of_address(address->value);
 	beacon.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	return beacon.fd >= 0 && getrandom(&beacon.own.sender, sizeof beacon.own.sender, 0) > 0
 	    && setsockopt(beacon.fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0
@@ -120,9 +182,9 @@ open_beacon(const char *address)
 
 /* Responses are broadcast too, because nodes with one network namespace share the port. */
 static void
-broadcast(bool is_query)
+broadcast(enum kind kind)
 {
-	struct message m = {beacon.own.cluster, beacon.own.sender, is_query};
+	struct message m = {beacon.own.cluster, beacon.own.sender, kind};
 	struct ifaddrs *all;
 
 	if (getifaddrs(&all) != 0)
@@ -155,7 +217,7 @@ find_other_node(struct sockaddr_in *other)
 	struct message m;
 
 	for (int i = 0; i < QUERIES; i++) {
-		broadcast(true);
+		broadcast(QUERY);
 		for (int64_t until_ms = cmd_now_ms() + QUERY_MS, left_ms; (left_ms = until_ms - cmd_now_ms()) > 0;)
 			if (receive((int)left_ms, &m, other))
 				return true;
@@ -167,29 +229,37 @@ static void *
 respond(void *unused)
 {
 	struct sockaddr_in from;
+	int64_t next_report_ms = 0;
 
-	for (struct message m;;)
-		if (receive(-1, &m, &from) && m.is_query) {
-			broadcast(false);
+	broadcast(ANNOUNCEMENT);
+	for (struct message m;;) {
+		if (!receive(-1, &m, &from))
+			continue;
+		if (m.kind != QUERY && cmd_now_ms() >= next_report_ms) {
+			next_report_ms = cmd_now_ms() + REPORT_MS;
+			rk_say(RK_ERROR, "the broker at %s has the same %s, but belongs to a separate cluster. " ADVICE,
+			    inet_ntop(AF_INET, &from.sin_addr, (char[INET_ADDRSTRLEN]){0}, INET_ADDRSTRLEN), beacon.variable);
+		}
+		if (m.kind != RESPONSE) {
+			broadcast(RESPONSE);
 			usleep(QUERY_MS * 1000 / 2); /* so that no sender can make this node flood the network */
 		}
+	}
 	return unused;
 }
 
-/* A sole broker sets none of these above 1. The first two are its ID. */
-static const char *const numbers[] = {"BROKER_ID", "NODE_ID", "OFFSETS_TOPIC_REPLICATION_FACTOR",
-    "DEFAULT_REPLICATION_FACTOR"};
-enum { ID_NUMBERS = 2 };
+static const char *const ids[] = {"BROKER_ID", "NODE_ID"};
+static const char *const factors[] = {"OFFSETS_TOPIC_REPLICATION_FACTOR", "DEFAULT_REPLICATION_FACTOR"};
 
 /* The names in Bitnami's and Debezium's images count even where they set nothing. */
 static const char *const prefixes[] = {"KAFKA_", "KAFKA_CFG_", ""};
 enum { PREFIXES = rk_countof(prefixes) };
 
-/* The variable of one of the first count numbers that is above the limit, or NULL. */
+/* The variable of one of the two numbers that is above the limit, or NULL. */
 static const char *
-variable_above(struct cmd_server *s, uint32_t count, long limit)
+variable_above(struct cmd_server *s, const char *const numbers[static 2], long limit)
 {
-	for (uint32_t i = 0; i < PREFIXES * count; i++) {
+	for (uint32_t i = 0; i < PREFIXES * 2; i++) {
 		const char *name = rk_arena_print(&s->arena, "%s%s", prefixes[i % PREFIXES], numbers[i / PREFIXES]).at;
 		const char *value = getenv(name);
 		if (value != NULL && strtol(value, NULL, 10) > limit)
@@ -198,29 +268,34 @@ variable_above(struct cmd_server *s, uint32_t count, long limit)
 	return NULL;
 }
 
+/* The variable that suggests more brokers than a broadcast can rule out, or NULL. */
+static const char *
+sign_of_several(struct cmd_server *s, const char *address)
+{
+	const char *factor = variable_above(s, factors, 1), *id = variable_above(s, ids, 1);
+
+	if (factor != NULL || id == NULL)
+		return factor;
+	return !is_loopback(address) && broadcast_reaches_all(s, address) && has_private_address(s->conf) ? NULL : id;
+}
+
 bool
 cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 {
-	const struct cmd_setting *address = cmd_vars_find(&s->vars, "zookeeper.connect");
-	struct cmd_setting other_name;
-	const char *several = variable_above(s, rk_countof(numbers), 1);
+	const struct cmd_setting *address = &s->vars.zookeeper;
 	struct sockaddr_in other;
 	pthread_t thread;
 
-	for (uint32_t i = 0; i < PREFIXES && address == NULL; i++) {
-		other_name.variable = rk_arena_print(&s->arena, "%sZOOKEEPER_CONNECT", prefixes[i]).at;
-		if ((other_name.value = getenv(other_name.variable)) != NULL)
-			address = &other_name;
-	}
-	if (!s->vars.alone || address == NULL || *address->value == 0)
+	if (address->value == NULL)
 		return true;
+	const char *several = sign_of_several(s, address->value);
 	if (several != NULL) {
 		rk_say(is_new ? RK_ERROR : RK_WARN, "%s=%s and %s describe one of several brokers. " ADVICE, several,
 		    getenv(several), address->variable);
 		if (is_new)
 			return false;
 	}
-	if (is_new && variable_above(s, ID_NUMBERS, 0) == NULL && !broadcast_reaches_all(s, address->value)) {
+	if (is_new && variable_above(s, ids, 0) == NULL && !broadcast_reaches_all(s, address->value)) {
 		rk_say(RK_ERROR, "other brokers with %s=%s may run on other networks, where this one cannot look for them. "
 		    ADVICE, address->variable, address->value);
 		return false;
@@ -234,7 +309,7 @@ cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 		    strerror(errno));
 		return false;
 	}
-	if (!open_beacon(address->value)) {
+	if (!open_beacon(address)) {
 		rk_say(is_new ? RK_ERROR : RK_WARN, "cannot use UDP port %d to look for other brokers with the same %s: %s. " ADVICE,
 		    PORT, address->variable, strerror(errno));
 		return !is_new;

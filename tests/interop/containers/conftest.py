@@ -3,4 +3,4 @@ import sys
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).parents[1] / "dist"))  # for debian_root
-from engine import engine, stores  # noqa: E402, F401
+from engine import compose_program, engine, stores  # noqa: E402, F401

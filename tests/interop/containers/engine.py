@@ -23,6 +23,7 @@ import isolation
 from cluster import ROOKERY, ROOT, sh
 from command import Result
 from debian_root import CACHE, bare_debian, cached
+from minio import install
 from waiting import until
 
 PROGRAMS = [Path(ROOKERY), Path(ROOKERY + "-connect-worker")]
@@ -113,6 +114,12 @@ def stores():
     base = store_of("base", [libraries, depends, others], [], fill_base)
     files = [*PROGRAMS, Path(__file__), PACK / "Containerfile", PACK / "container-run", *sorted((PACK / "image").iterdir())]
     return [base, store_of("image", [base, *(hashlib.sha256(file.read_bytes()).digest() for file in files)], [base], fill_image)]
+
+
+@pytest.fixture(scope="session")
+def compose_program():
+    """Installing it needs this machine's network, which a case no longer has."""
+    return install("docker-compose", "docker-compose")
 
 
 class Engine:

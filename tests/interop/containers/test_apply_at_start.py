@@ -3,7 +3,6 @@ from pathlib import Path
 
 from command import Result
 from examples import sections
-from minio import install
 from waiting import until
 
 
@@ -11,11 +10,11 @@ def topics(*execute):
     return Result(*execute, "rookery", "topics", "--list").require().out.split()
 
 
-def test_manual(engine, check):
+def test_manual(compose_program, engine, check):
     engine.run_health_checks()
     for name, example in zip(("topics.yaml", "compose.yaml"), sections("apply")["In a container"]):
         Path(name).write_text(example.text)
-    compose = install("docker-compose", "docker-compose"), "-p", "apply"
+    compose = compose_program, "-p", "apply"
     Result(*compose, "up", "--wait", "--pull", "never").require()
     check.equal("a healthy container has its topics", topics(*compose, "exec", "kafka"), ["orders"])
     check.says("its log has the plan", Result(*compose, "logs"), 0, "create topic orders", "Applied 1 change.")
@@ -53,3 +52,24 @@ def test_variables_and_failure(engine, scratch, check):
     check.equal("with the options", topics(*execute), ["a"])
     Result("podman", "stop", "node").require()
     check.equal("the node stops cleanly", Result("podman", "inspect", "-f", "{{.State.ExitCode}}", "node").out, "0\n")
+
+
+def test_create_topics_variable(engine, scratch, check):
+    def start(name, value):
+        Result("podman", "run", "-d", "--name", name, "-v", "data:/var/lib/kafka/data", f"--env=KAFKA_CREATE_TOPICS={value}",
+               "--env=KAFKA_LISTENERS=PLAINTEXT://:9092", "--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:19092", "rookery").require()
+
+    def describe(name, topic):
+        return Result("podman", "exec", name, "rookery", "topics", "--describe", "--topic", topic).text
+
+    start("first", "a:3:1, b:1:1:compact,\nc")
+    assert until(lambda: Result("podman", "exec", "first", "test", "-e", "/dev/shm/rookery-applied").status == 0, 120)
+    check.equal("the topics exist", topics("podman", "exec", "first"), ["a", "b", "c"])
+    check("with their settings", "PartitionCount: 3" in describe("first", "a") and "cleanup.policy=compact" in describe("first", "b"))
+    check("the variable causes no warning", "KAFKA_CREATE_TOPICS" not in Result("podman", "logs", "first").text)
+    Result("podman", "stop", "first").require()
+
+    start("second", "a:5:1:compact,bad:many:1,d:1:1")
+    check("a bad entry is named", until(lambda: 'ERROR cannot create "bad:many:1"' in Result("podman", "logs", "second").text, 120))
+    check("the others are created", until(lambda: topics("podman", "exec", "second") == ["a", "b", "c", "d"], 60))
+    check("an existing topic is unchanged", "PartitionCount: 3" in (got := describe("second", "a")) and "compact" not in got)

@@ -8,14 +8,8 @@ import pytest
 from cluster import ROOKERY, ROOT, sh
 from command import Result, rookery
 from load import PARTITIONS, TOPIC, Load
-from minio import install
 from postgres_server import PostgresServer
 from waiting import until
-
-
-@pytest.fixture(scope="session")
-def compose_program():
-    return install("docker-compose", "docker-compose")
 
 
 class Project:

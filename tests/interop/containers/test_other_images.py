@@ -63,12 +63,12 @@ def start(engine, scratch):
     numbers = itertools.count()
     sh("podman", "network", "create", "net")
 
-    def start(variables, volumes={}, host=0, user=1000, command=None, options=("--read-only", "--read-only-tmpfs=false")):
+    def start(variables, volumes={}, host=0, user=1000, command=None, options=("--read-only", "--read-only-tmpfs=false"), network="net"):
         for folder in volumes.values():
             if not os.path.exists(folder):
                 sh("install", "-d", "-o", user, folder)
         service = Service(f"container{next(numbers)}")
-        sh("podman", "run", "-d", "--name", service.name, "--network=net", f"--network-alias=kafka{host}", f"--user={user}", "--cap-drop=all",
+        sh("podman", "run", "-d", "--name", service.name, f"--network={network}", f"--network-alias=kafka{host}", f"--user={user}", "--cap-drop=all",
            *(f"--env={name}={value}" for name, value in variables.items()), *(f"--volume={scratch}/{v}:{path}" for path, v in volumes.items()),
            *options, "rookery", *(["sh", "-ec", command] if command else []))
         return service
@@ -267,7 +267,7 @@ def broker(start):
     return broker
 
 
-@pytest.mark.parametrize("first_id, factor, most", [(1, 1, 1), (0, 1, 1), (None, 1, 1), (101, 1, 0), (1, 3, 0), (None, 3, 0)])
+@pytest.mark.parametrize("first_id, factor, most", [(1, 1, 1), (0, 1, 1), (None, 1, 1), (101, 1, 1), (1, 3, 0), (None, 3, 0)])
 def test_three_zookeeper_mode_brokers(broker, check, first_id, factor, most):
     nodes = [broker(i, f"v{i}", KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=factor, **({} if first_id is None else {"KAFKA_BROKER_ID": first_id + i}))
              for i in range(3)]
@@ -281,6 +281,7 @@ def test_zookeeper_mode_brokers_beyond_a_broadcast(broker, check, variables):
     """Each broker runs alone, as if the others were on other networks."""
     for more in {}, {"KAFKA_BROKER_ID": 0}:
         check(f"{more} is refused", broker(0, "v0", **variables, **more).refused("may run on other networks"))
+    check("so is a higher ID", broker(0, "v0", **variables, KAFKA_BROKER_ID=2).refused("KAFKA_BROKER_ID=2"))
     check.equal("nothing is formatted", files("v0"), {})
     check("the one broker with the ID 1 starts", broker(1, "v1", **variables, KAFKA_BROKER_ID=1).settled())
 
@@ -290,8 +291,8 @@ def test_lone_zookeeper_mode_broker(broker, start, check):
     first.shell(CREATE)
     check("a later one is refused", broker(0, "v0", "zk2:2181, zk1:2181").refused("another broker, at"))
     check("Bitnami's name counts too", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "zk1:2181,zk2:2181"}).refused("another broker, at"))
-    check("and so does its ID", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "other", "KAFKA_CFG_BROKER_ID": 2}).refused("KAFKA_CFG_BROKER_ID=2"))
-    check("Debezium's names count too", start({"ZOOKEEPER_CONNECT": "other", "BROKER_ID": 2}).refused(" BROKER_ID=2"))
+    check("and so does its ID", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "localhost", "KAFKA_CFG_BROKER_ID": 2}).refused("KAFKA_CFG_BROKER_ID=2"))
+    check("Debezium's names count too", start({"ZOOKEEPER_CONNECT": "localhost", "BROKER_ID": 2}).refused(" BROKER_ID=2"))
     check.equal("another chroot is another cluster", broker(0, "v0", "zk1:2181,zk2:2181/other", KAFKA_BROKER_ID=0).ready().stop(60), 0)
     check.equal("a node with data starts", broker(0, "v0", KAFKA_BROKER_ID=0, KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
     first.stop(60)
@@ -301,3 +302,68 @@ def test_lone_zookeeper_mode_broker(broker, start, check):
     check.equal("so does one without an ID beside its ZooKeeper", broker(2, "v2", "kafka1:2181").ready().stop(60), 0)
     embedded = [broker(i, f"embedded{i}", "localhost:2181", KAFKA_BROKER_ID=1) for i in (0, 2)]
     check("Testcontainers can run several, each with its own ZooKeeper", all(node.settled() for node in embedded))
+
+
+def test_sole_broker_with_a_high_id(broker, start, check):
+    check("an address that other hosts may reach is refused", broker(
+        0, "v0", KAFKA_BROKER_ID=42, KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://192.0.2.1:9092").refused("KAFKA_BROKER_ID=42"))
+    sh("podman", "network", "create", "-o", "mtu=1450", "overlay")
+    check("so is a network with the MTU of an overlay", start(
+        {"KAFKA_ZOOKEEPER_CONNECT": "zk", "KAFKA_BROKER_ID": 42, "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092"},
+        network="overlay").refused("KAFKA_BROKER_ID=42"))
+    first = broker(0, "v0", KAFKA_BROKER_ID=42).ready()
+    check("a second broker is refused", broker(1, "v1", KAFKA_BROKER_ID=43).refused("another broker, at"))
+    check("which is no separate cluster", "belongs to a separate cluster" not in first.output())
+    first.stop(60)
+    nodes = [broker(1, "v1", KAFKA_BROKER_ID=43).ready(), broker(0, "v0", KAFKA_BROKER_ID=42).ready()]
+    check("brokers that were formatted in turn report each other",
+          until(lambda: all("belongs to a separate cluster" in node.output() for node in nodes), 60))
+
+
+def test_zookeeper_mode_without_an_address(start):
+    start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "zk:2181", "ALLOW_PLAINTEXT_LISTENER": "yes"}).ready()
+    client = start({}, host=1, command="sleep 600")
+    client.shell("echo hello | rookery console-producer -b kafka0:9092 --topic t")
+    assert "hello" in client.shell("rookery console-consumer -b kafka0:9092 --topic t --from-beginning --max-messages 1 --timeout-ms 60000")
+
+
+@pytest.mark.parametrize("protocol", ["SASL_PLAINTEXT", "SASL_SSL"])
+def test_zookeeper_mode_with_security(start, check, protocol):
+    os.mkdir("secrets")
+    sh("sh", "-ec", """cd secrets; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka0 \
+        -addext subjectAltName=DNS:kafka0 -keyout key -out cert; cat key cert > both; chmod 644 *""")
+    login = "org.apache.kafka.common.security.plain.PlainLoginModule required username=ann password=a"
+    trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": "/etc/kafka/secrets/cert"}
+    own = {**trust, "ssl.keystore.type": "PEM", "ssl.keystore.location": "/etc/kafka/secrets/both"} if protocol == "SASL_SSL" else {}
+    own |= {"sasl.enabled.mechanisms": "PLAIN", "plain.sasl.jaas.config": login + " user_ann=a;"}
+    client = {**trust, "security.protocol": protocol, "sasl.mechanism": "PLAIN", "sasl.jaas.config": login + ";"}
+    Path("secrets/client").write_text("".join(f"{key}={value}\n" for key, value in client.items()))
+    node = start({"KAFKA_ZOOKEEPER_CONNECT": "zk:2181", "KAFKA_ADVERTISED_LISTENERS": "A://kafka0:9092", "KAFKA_INTER_BROKER_LISTENER_NAME": "A",
+                  "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": f"A:{protocol}", "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "PLAIN",
+                  "KAFKA_CREATE_TOPICS": "t:1:1", **{"KAFKA_LISTENER_NAME_A_" + key.upper().replace(".", "_"): value for key, value in own.items()}},
+                 {"/etc/kafka/secrets": "secrets"}).ready()
+    check.matches("a client with credentials works",
+                  node.shell("rookery topics -b kafka0:9092 --command-config /etc/kafka/secrets/client --create --topic t"), "Created")
+    check(f"the controller's listener has {protocol}", f"CONTROLLER://127.0.0.1:9093 ({protocol}, controllers)" in node.output())
+    check("KAFKA_CREATE_TOPICS asks for credentials", until(lambda: "Set ROOKERY_PROFILE" in node.output(), 60))
+
+
+def test_command_for_zookeeper_mode(start, check):
+    command = """exec bin/kafka-server-start.sh config/server.properties --override zookeeper.connect=zk:2181 \
+        --override listeners=PLAINTEXT://0.0.0.0:9092 --override=advertised.listeners=PLAINTEXT://kafka0:9092 --override num.partitions=2"""
+    node = start({"KAFKA_LOG_RETENTION_HOURS": 1}, options=[], command=command).ready()
+    node.shell(CREATE)
+    check("the overrides apply", until(lambda: node.run("kafka-get-offsets", *LOCAL.split())[1] == "t:0:0\nt:1:0\n"))
+    check.matches("the variables do not", node.shell(f"kafka-configs {LOCAL} --describe --all --topic t"), " retention.ms=604800000 ")
+    check("a second broker is refused", start({}, host=1, options=[], command=command).refused("another broker, at"))
+    check("so is an edited file", start({}, host=1, options=[], command="echo ssl.client.auth=required >> config/server.properties; " + command
+                                        ).refused("cannot convert config/server.properties"))
+
+
+def test_init_container_waits(start, check):
+    init = start({}, host=1, command="kafka-topics --bootstrap-server PLAINTEXT://kafka0:9092 --create --topic t --replication-factor 1")
+    assert until(lambda: "Waiting up to 60 s" in init.output(), 60), init.output()
+    node = start({"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092"})
+    check("it succeeds once the broker runs", not init.settled() and init.state("ExitCode") == "0", init.output())
+    check.equal("the topic exists", node.ready().shell(LIST), "t\n")
+    check("a malformed address fails at once", "Waiting" not in node.run("kafka-topics.sh", "--bootstrap-server=kafka0", "--list")[1])
