@@ -17,6 +17,7 @@
 #include "src/core/problems.h"
 #include "src/meta/mirror/patterns.h"
 #include "src/mirror/inside.h"
+#include "src/mirror/redpanda.h"
 #include "storage/log/compact.h"
 
 enum { TOPIC_RESOURCE = 2, BATCH_MAX = 2000, RETRY_MS = 1000, RETRY_MAX_MS = 300000, QUIET_FAILURES = 4 };
@@ -173,7 +174,7 @@ read_configs(const struct mirror_check *k, const struct kp_describe_configs_res_
 		const struct kp_describe_configs_res_results_configs *c = &from->configs.at[i];
 		for (int key = 0; key < KEYS; key++)
 			if ((missing >> key & 1) && rk_str_is(c->name, keys[key]) && c->value.len >= 0
-			    && conf_topic_apply(to, c->name, c->value) == RK_OK)
+			    && conf_topic_apply(to, c->name, mirror_redpanda_value(c->name, c->value)) == RK_OK)
 				missing &= ~(1u << key);
 	}
 	return missing != 0 ? "a value is missing or invalid"

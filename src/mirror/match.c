@@ -1,6 +1,7 @@
 /* match.c - decides whether two batches are copies of the same one, although each cluster compacts on its own.
  *
- * A cleaner keeps a batch's range of offsets and its producer. It removes records, and corrects wrong offset deltas. */
+ * A cleaner keeps a batch's range of offsets and its producer. It removes records, and corrects wrong offset deltas.
+ * Redpanda's also clears the transactional flag of committed batches. */
 #include "protocol/batch.h"
 #include "src/mirror/inside.h"
 
@@ -68,7 +69,8 @@ mirror_match_batches(const uint8_t *a, const uint8_t *b, struct rk_arena *arena)
 		return MATCH_DIFFERENT;
 	enum readability in_a = open_records(a, arena, &of_a), in_b = open_records(b, arena, &of_b);
 	bool renumbered = (in_a == MISNUMBERED && in_b == READABLE) || (in_a == READABLE && in_b == MISNUMBERED);
-	if (!is_compacted(a) && !is_compacted(b) && !renumbered)
+	bool flag_cleared = ((kp_batch_attr(a) ^ kp_batch_attr(b)) & KP_ATTR_TXN) != 0;
+	if (!is_compacted(a) && !is_compacted(b) && !renumbered && !flag_cleared)
 		return MATCH_DIFFERENT;
 	enum mirror_match found = in_a == READABLE && in_b == READABLE ? match_records(&of_a, &of_b) : MATCH_UNKNOWN;
 	return found == MATCH_UNKNOWN && kp_batch_max_ms(a) == kp_batch_max_ms(b) ? MATCH_SAME : found;

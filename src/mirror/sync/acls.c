@@ -1,6 +1,7 @@
 /* acls.c - compares the source's ACLs with this cluster's, and has the controller apply the plan (acl_plan.h). */
 #include "base/formats/escape.h"
 #include "protocol/gen/describe_acls.h"
+#include "src/mirror/redpanda.h"
 #include "src/mirror/sync/acl_plan.h"
 #include "src/mirror/sync/round.h"
 
@@ -282,15 +283,32 @@ take_plan(struct sync_round *r, const struct sync_acl_plan *p)
 	mirror_sync_memo_keep(&r->mirror->shared_acls, shared);
 }
 
-/* Kafka ignores Group: ACLs, so they are checked only if the source is rookery. */
+/* False: it is a DENY, so copying an ALLOW could give the role's members more rights than the source does. */
+static bool
+report_role(struct sync_round *r, const struct access_acl *a)
+{
+	bool deny = a->permission == ACCESS_DENY;
+
+	mirror_sync_problem(r, KP_PROBLEM_ACL, describe(r, a), "Redpanda's roles have no members here, so the ACL has no "
+	    "effect%s. Create it here for each member of the role, and then add it to acls.exclude.",
+	    deny ? ", and no ALLOW is copied" : "");
+	return !deny;
+}
+
+/* Finds the ACLs that apply to several users at the source, and to none here. */
 static void
-check_user_groups(struct sync_round *r, const struct sync_acl_plan *p)
+check_memberships(struct sync_round *r, const struct sync_acl_plan *p)
 {
 	bool claim = mirror_sync_has_groups_claim(r);
 
-	SYNC_EACH(s, p->source)
-		if (access_is_group(s->acl.principal) && (s->selected || (s->acl.permission == ACCESS_DENY && !s->excluded)))
+	SYNC_EACH(s, p->source) {
+		if (!s->selected && (s->acl.permission != ACCESS_DENY || s->excluded))
+			continue;
+		if (access_is_group(s->acl.principal))
 			r->acls->deny_ignored |= !mirror_sync_check_user_group(r, &s->acl, claim);
+		else if (rk_str_has_prefix(s->acl.principal, rk_lit(MIRROR_REDPANDA_ROLE)))
+			r->acls->deny_ignored |= !report_role(r, &s->acl);
+	}
 }
 
 static void
@@ -302,8 +320,8 @@ compare(struct sync_round *r, const struct kp_describe_acls_res *res)
 	if (!list_source(r, &p, res))
 		return;
 	r->acls = SYNC_NEW(r, struct sync_acls);
-	if (mirror_sync_source_is_rookery(r))
-		check_user_groups(r, &p);
+	if (mirror_sync_source_is_rookery(r) || mirror_is_redpanda(r->cluster_id)) /* Kafka ignores such ACLs */
+		check_memberships(r, &p);
 	if (!list_resources(r, &p))
 		return;
 	if (!mirror_sync_acl_plan(&p)) {

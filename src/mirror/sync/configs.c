@@ -3,6 +3,7 @@
 #include "protocol/gen/describe_configs.h"
 #include "src/config/replication/min_isr.h"
 #include "src/meta/mirror/defaults.h"
+#include "src/mirror/redpanda.h"
 #include "src/mirror/sync/round.h"
 
 enum {
@@ -76,19 +77,19 @@ take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
 		*SYNC_ADD(r, overrides) = (struct conf_pair){ mirror_sync_copy(r, it.name), mirror_sync_copy(r, it.value) };
 	meta_configs_end(&it);
 	SYNC_EACH(e, from->configs) {
-		struct rk_str local = RK_STR_NULL;
+		struct rk_str local = RK_STR_NULL, value = mirror_redpanda_value(e->name, e->value);
 		SYNC_EACH(o, overrides)
 			if (rk_str_eq(o->name, e->name))
 				local = o->value;
 		if (is_copied_default(r, t, e))
 			t->update.copied_defaults |= (int8_t)meta_mirror_default_bit(e->name);
-		enum sync_config_action action = mirror_sync_config_action(&r->defaults, (struct conf_pair){ e->name, e->value },
+		enum sync_config_action action = mirror_sync_config_action(&r->defaults, (struct conf_pair){ e->name, value },
 		    e->config_source == TOPIC_OVERRIDE, local);
 		if (action == SYNC_CONFIG_KEEP || mirror_sync_patterns_match(&r->config_exclude, e->name) || r->arena.over)
 			continue;
 		if (action != SYNC_CONFIG_INVALID)
 			*SYNC_ADD(r, t->update.configs) = (struct kp_update_mirror_topics_req_topics_configs){
-				mirror_sync_copy(r, e->name), action == SYNC_CONFIG_SET ? mirror_sync_copy(r, e->value) : RK_STR_NULL };
+				mirror_sync_copy(r, e->name), action == SYNC_CONFIG_SET ? mirror_sync_copy(r, value) : RK_STR_NULL };
 		else if (rejected.len < 200)
 			rejected = mirror_sync_print(r, "%s%s%.*s", rejected.at, rejected.len > 0 ? ", " : "", SYNC_TEXT(e->name));
 	}
