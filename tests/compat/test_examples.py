@@ -38,6 +38,7 @@ SUITES = [
     ("kubernetes", "Values|Network policy|External access", "interop/containers/chart_values.py"),
     ("migration", "Replace a node|Return to Kafka", "compat/test_moving.py"),
     ("migration", r"\d\. .*", "interop/mirror/test_migration.py"),
+    ("migration", "From Redpanda", "interop/mirror/test_redpanda.py"),
     ("mirroring", ".*", "interop/mirror/test_mirror_failover.py"),
     ("multi-tenancy", "Add a policy", "interop/security/test_policies.py"),
     ("multi-tenancy", "(?!Add a policy).*", "interop/security/tenancy/test_tenants_manual.py"),

@@ -8,6 +8,7 @@ from confluent_kafka.admin import AdminClient
 import cluster
 import guarded
 from cluster import BROKER, INTEROP, ROOKERY, Cluster, Member, sh
+from redpanda import Redpanda
 from waiting import until
 
 ZOOKEEPER = "10.77.0.254:2181"
@@ -39,8 +40,11 @@ class LegacyCluster(Cluster):
 class Site:
     """A running cluster, and its clients' settings. Queries use librdkafka, because raw.py's versions are too new for Kafka 2.1."""
 
-    def __init__(self, nodes, cluster_id):
-        self.nodes, self.secured = nodes, isinstance(nodes, guarded.GuardedCluster)
+    def __init__(self, nodes, cluster_id, proxy=None):
+        """With a proxy, only run() goes to the nodes directly."""
+        self.nodes, self.secured, self.proxy = nodes, isinstance(nodes, guarded.GuardedCluster), proxy
+        self.hosts = [proxy.hosts[m.addr] if proxy else m.addr for m in nodes.members]
+        self.bootstrap = ",".join(f"{host}:{BROKER}" for host in self.hosts)
         cluster.CLUSTER = cluster_id
         nodes.format()
         for m in nodes.members:
@@ -55,7 +59,7 @@ class Site:
             return {}
 
     def settings(self, user):
-        return {"bootstrap.servers": self.nodes.bootstrap(), "log_level": 0, **(guarded.as_user(user, self.nodes.keys.ca) if self.secured else {})}
+        return {"bootstrap.servers": self.bootstrap, "log_level": 0, **(guarded.as_user(user, self.nodes.keys.ca) if self.secured else {})}
 
     def properties(self, user):
         path = f"{self.nodes.folder}/{user}.client"
@@ -63,7 +67,7 @@ class Site:
             if self.secured:
                 guarded.java(user, self.nodes.keys.ca, path)
             with open(path, "a") as f:
-                f.write(f"bootstrap.servers={self.nodes.bootstrap()}\n")
+                f.write(f"bootstrap.servers={self.bootstrap}\n")
         return path
 
     def run(self, command, *argv):
@@ -80,6 +84,7 @@ def start_sites(folder, source):
     # The long session keeps JVMs on a busy machine in the cluster.
     lines = ["auto.leader.rebalance.enable=false", "broker.session.timeout.ms=30000", "log.cleaner.dedupe.buffer.size=4000000"]
     legacy = source.startswith("2.")
-    old = LegacyCluster(f"{folder}/old", source, lines) if legacy else guarded.GuardedCluster(f"{folder}/old", [source] * 3, lines=lines)
+    kind, _, redpanda = source.replace("redpanda", "rookery").partition("-")
+    old = LegacyCluster(f"{folder}/old", source, lines) if legacy else guarded.GuardedCluster(f"{folder}/old", [kind] * 3, lines=lines)
     new = (Cluster if legacy else guarded.GuardedCluster)(f"{folder}/new", ["rookery"] * 3, flat=True)
-    return Site(old, "AAAAAAAAAAAAAAAAAAAAAQ"), Site(new, "AAAAAAAAAAAAAAAAAAAAAg")
+    return Site(old, "AAAAAAAAAAAAAAAAAAAAAQ", Redpanda(old, redpanda) if redpanda else None), Site(new, "AAAAAAAAAAAAAAAAAAAAAg")

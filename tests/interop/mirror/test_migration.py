@@ -40,10 +40,12 @@ def log_bytes(member, partition):
 
 class Migration:
     """The old and the new cluster, and the applications that move."""
+    more_settings = ""  # for the mirror's file
 
     def __init__(self, folder, check, source):
         self.check = check
         self.old, self.new = start_sites(folder, source)
+        self.shares = SHARES if source in ("kafka", "rookery") else ()
         self.prepare_source()
         self.java, self.librdkafka = Java(folder), Librdkafka()
         self.producers = [(app, role) for app in (self.java, self.librdkafka) for role in ("idempotent", "transactional")]
@@ -94,15 +96,15 @@ class Migration:
         self.old.allow("app", "Write", "--transactional-id", "app-", "--resource-pattern-type", "prefixed")
         self.old.allow("mirror", "Read DescribeConfigs", "--topic", "*")
         self.old.allow("mirror", "Describe", "--group", "*", "--cluster")
-        for role in SHARES:
+        for role in self.shares:
             self.old.run("configs", "--alter", "--group", "app-" + role, "--add-config", "share.auto.offset.reset=earliest")
 
     def create_mirror(self):
-        settings = "".join(re.findall(r"```properties\n(.*?)```", MANUAL, re.S)[:1 + self.old.secured]).replace("old1", self.old.nodes[1].addr)
+        settings = "".join(re.findall(r"```properties\n(.*?)```", MANUAL, re.S)[:1 + self.old.secured]).replace("old1", self.old.hosts[0])
         if self.old.secured:
             settings = settings.replace("/etc/rookery/old-ca.pem", self.old.nodes.keys.ca).replace("...", secret("mirror"))
         with open("old.properties", "w") as f:
-            f.write(settings)
+            f.write(settings + self.more_settings)
         output = self.step("--create")
         if self.old.secured:
             self.check("--create lists the missing users", re.search(r"\bapp\b", output) and "writer" not in output)
@@ -159,7 +161,7 @@ class Migration:
         for app, role in self.producers:
             app.stop(role)
         print(f"# the producers committed {sum(len(app.values[role]) for app, role in self.producers) / (time.monotonic() - self.began):.0f} records a second", flush=True)
-        if self.old.secured:
+        if self.shares:
             self.old.allow("mirror", "ClusterAction", "--cluster")
             assert until(lambda: len(self.java.values["share-drained"]) >= len(self.java.values["idempotent"]) + len(self.librdkafka.values["idempotent"]), 240)
             self.java.stop("share-drained")
@@ -182,7 +184,7 @@ class Migration:
         def total(site, group):
             rows = map(str.split, site.run("share-groups", "--describe", "--group", group).splitlines())
             return sum(int(row[3]) for row in rows if row[:2] == [group, "orders"])
-        for role in SHARES:
+        for role in self.shares:
             there, here, read = total(self.old, "app-" + role), total(self.new, "app-" + role), len(self.java.values[role])
             self.check(f"app-{role} starts after its acknowledged records",
                        here == read, f"{read} acknowledged; the start offsets add up to {there} there, {here} here")
@@ -196,10 +198,13 @@ class Migration:
                        sorted(read) == sorted(sent) if role in SHARES else by_stream(read) == by_stream(sent),
                        f"{len(sent)} committed, {len(set(sent) - set(read))} lost, {len(read) - len(set(read))} repeated, {len(set(read) - set(sent))} aborted")
 
+    def source_log(self, partition):
+        return log_bytes(self.old.nodes[2], partition)
+
     def compare_logs(self):
         self.check("the new nodes stop cleanly", self.new.nodes.term() == [0] * 3)
         for partition in (f"{t}-{p}" for t in TOPICS for p in range(PARTITIONS)):
-            original = log_bytes(self.old.nodes[2], partition)
+            original = self.source_log(partition)
             copies = [copy for m in self.new.nodes.members if (copy := log_bytes(m, partition))]
             self.check(f"every replica of {partition} begins with the source's bytes",
                        original and len(copies) >= 2 and all(copy.startswith(original) and copy != original for copy in copies), f"{len(copies)} x {len(original)} bytes")
@@ -211,7 +216,7 @@ class Migration:
         self.create_mirror()
         self.restart_source_leader()
         if self.old.secured:
-            for role in SHARES:  # not earlier: a change of leader may redeliver a share group's records
+            for role in self.shares:  # not earlier: a change of leader may redeliver a share group's records
                 self.consumers.append((self.java, role))
                 self.java.start(role, self.old)
         else:
