@@ -2,14 +2,12 @@
 #include "storage/tiered/partial.h"
 #include "storage/log/log_in.h"
 
-#define MARK "rookery-partial"
-
 enum rk_err
 st_log_set_partial(struct st_log *l, bool partial)
 {
 	char path[PATH_MAX];
 
-	if (!st_log_file(l, MARK, path))
+	if (!st_log_file(l, ST_FILE_PARTIAL, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	/* Without the mark, a crash would leave a partial copy that counts as a whole log. */
 	enum rk_err err = partial ? rk_env_spill(st_log_env(l), path, "", 0) : rk_path_remove(st_log_env(l), path);
@@ -22,7 +20,7 @@ st_log_is_partial(struct st_log *l, bool *partial)
 	char path[PATH_MAX];
 	struct rk_file *file;
 
-	if (!st_log_file(l, MARK, path))
+	if (!st_log_file(l, ST_FILE_PARTIAL, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_READ, &file);
 	*partial = err == RK_OK;

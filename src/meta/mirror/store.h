@@ -1,6 +1,6 @@
 /* store.h - how mirrors are stored in records that Apache Kafka keeps; for src/meta only.
  *
- * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to eight
+ * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to nine
  * ClientQuotaRecords with the key controller_mutation_rate, whose values must be positive:
  *
  *	user                                         value
@@ -11,6 +11,7 @@
  *	rookery-mirror:ID:recover                    recover_epoch
  *	rookery-mirror:ID:undo                       undo_epoch
  *	rookery-mirror:ID:aligned, ...:lagged        1
+ *	rookery-mirror:ID:unconfirmed                1
  *
  * A topic belongs to a mirror only if it has the first two. ID is the topic ID in hexadecimal, so that the rows are
  * sorted by it. It ends at byte 47, and the image's keys keep that much even of a long user name.
