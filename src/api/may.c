@@ -21,7 +21,7 @@ suggest_acl(char why[WHY_MAX], struct rk_str principal, enum access_op op, enum 
 	if (principal.len + name.len < WHY_MAX)
 		len = snprintf(why, WHY_MAX, "no ACL allows it%s; to allow it, run rookery-acls with: --add "
 		    "--allow-principal %s --operation %s --%s%s%s",
-		    kind == ACCESS_GROUP && op == ACCESS_DESCRIBE ? " (a consumer needs Read, which includes Describe)" : "",
+		    kind == ACCESS_GROUP && op == ACCESS_DESCRIBE ? " (for a consumer, use Read instead of Describe)" : "",
 		    rk_shell_word(&a, principal), access_op_name(op), access_kind_name(kind),
 		    kind == ACCESS_CLUSTER ? "" : name.len > 0 && name.at[0] == '-' ? "=" : " ",
 		    kind == ACCESS_CLUSTER ? "" : rk_shell_word(&a, name));

@@ -76,7 +76,7 @@ shared_note(const struct cmd_opt *o)
 	if ((o->flags & CMD_SIZE) != 0)
 		return " Accepts sizes such as 50M.";
 	if (cmd_opt_brief(o) == 'b' && strstr(o->text, "bootstrap.servers") == NULL)
-		return " Otherwise the address is that of --command-config or ROOKERY_BOOTSTRAP_SERVER. A command line "
+		return " Without this option, the address comes from --command-config or ROOKERY_BOOTSTRAP_SERVER. A command line "
 		       "without client configs can also use a profile or localhost:9092.";
 	return "";
 }

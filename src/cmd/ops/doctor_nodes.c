@@ -16,12 +16,15 @@ enum { OFF_MS = 2000 };
 struct blind {
 	struct cmd_some who;
 	const char *why;
+	bool has_other_causes;
 };
 
 static void
 blind_add(struct cmd_doctor *d, struct blind *to, int32_t id, const char *why)
 {
-	to->why = to->why != NULL ? to->why : why != NULL ? why : "its /metrics endpoint does not report this";
+	why = why != NULL ? why : "its /metrics endpoint does not report this";
+	to->why = to->why != NULL ? to->why : why;
+	to->has_other_causes |= strcmp(to->why, why) != 0;
 	cmd_some_add(d->arena, &to->who, rk_arena_print(d->arena, "%d", id), -1);
 }
 
@@ -29,8 +32,8 @@ static void
 blind_tell(struct cmd_doctor *d, const struct blind *b, const char *what)
 {
 	if (b->who.count > 0)
-		cmd_doctor_unseen(d, "%snode%s %s: %s", what, b->who.count == 1 ? "" : "s",
-		    cmd_some_text(d->arena, &b->who), b->why);
+		cmd_doctor_unseen(d, "%snode%s %s: %s%s", what, b->who.count == 1 ? "" : "s",
+		    cmd_some_text(d->arena, &b->who), b->has_other_causes ? "for the first, " : "", b->why);
 }
 
 /* --- clocks */

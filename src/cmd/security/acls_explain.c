@@ -74,7 +74,7 @@ print_reason(const struct question *q, const struct access_verdict *v)
 		return;
 	}
 	if (v->cause == ACCESS_EVERYONE)
-		puts("The resource has no ACLs: with allow.everyone.if.no.acl.found=true, every principal is allowed.");
+		puts("The resource has no ACLs. That allows access only with allow.everyone.if.no.acl.found=true.");
 	else
 		puts("No ACL allows it.");
 	printf("To allow it: rookery acls --add --allow-principal %s --operation %s --%s%s%s %s\n",

@@ -57,8 +57,8 @@ static const struct cmd_opt opts[] = {
     {"to", CMD_TEXT, 0, 0, IN_USER, "DIRECTORY", NULL,
         "The directory for the user's client configs (default: the user's name)."},
     {"super-user", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
-	"Confirm that the name is meant to be a super user, such as \"nodes\" in a cluster created by init. This "
-	"option grants nothing."},
+	"Required if the name is already that of a super user, such as \"nodes\" in a cluster created by init. It "
+	"does not make the user one."},
     {"delete", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
 	"Delete the user's SCRAM credentials, ALLOW ACLs and delegation tokens, which closes their connections. DENY "
 	"ACLs remain. With --produce, --consume, --group or --transactional-id, remove only those ACLs."},
@@ -96,8 +96,8 @@ const struct cmd_spec cmd_security_spec = {
     .summary = "Creates and renews certificates, creates users and client configs, and checks listeners.",
     .about = "init creates a private certificate authority (CA), and for each node a directory with its certificate, "
         "server.properties and format script. Clients authenticate with SCRAM over TLS, and nodes authenticate each "
-        "other with certificates. Run init again with more hosts to add nodes. It recreates a node's deleted files, "
-        "and overwrites only a certificate that lacks an --add-name.\n.PP\n"
+        "other with certificates. Run init again with more hosts to add nodes. It recreates a node's deleted files. "
+        "It keeps existing files, except that it reissues a certificate to add a name from --add-name.\n.PP\n"
         "renew and rotate-ca show their plan, and finish a step only when the nodes report that they use its files. "
         "Run them again to continue after an interruption. rotate-ca stops after its first step, so that you can give "
         "the new CA to the clients.\n.PP\n"
