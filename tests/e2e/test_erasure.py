@@ -140,7 +140,7 @@ def test_the_manual(start_node):
         assert c.produce("orders", batch([b"bob@example.com"], now=later * 1000))[0] == 0
 
     def search(value="alice@example.com"):
-        files, records = example(node, "Show that the data is gone", ("alice@example.com", value))
+        _, files, records = example(node, "Show that the data is gone", ("alice@example.com", value))
         return shell(files.text, (0, 1)).split(), int(shell(records.text, (0, 1)))
     assert until(lambda: search()[1] == 3), search()
     assert {"customers-0", "orders-0"} <= {Path(file).parent.name for file in search()[0]}
@@ -150,6 +150,7 @@ def test_the_manual(start_node):
                  *example(node, "Erase a topic")):
         assert step.output in shell(step.text)
     assert until(lambda: search()[1] == 0 and {Path(file).name for file in search()[0]} <= {"rookery-journal"}, MINUTE_S), search()
+    assert until(lambda: shell(example(node, "Show that the data is gone")[0].text, (0, 1)) == "", MINUTE_S)
     assert node.stop() == 0  # removes the journal; test_no_file_keeps_a_removed_record waits for it instead
     assert search() == ([], 0)
     assert search("bob@example.com")[1] == 2
