@@ -148,6 +148,8 @@ def test_single_node(namespace, scratch, check):
                   "ERROR another broker on this host")
     for variables in {"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND": "echo a:1"}, {"ZOOKEEPER_CONNECT": "localhost:2182", "BROKER_ID": "2"}:
         check.matches(f"{variables} is refused", single_node("b", 9093, **variables), "ERROR .*a separate cluster")
+    check.matches("a missing inter-broker listener is named", single_node(
+        "b", 9093, KAFKA_ADVERTISED_LISTENERS="A://localhost:9093", KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="A:PLAINTEXT"), "ERROR .*inter.broker")
     check("and nothing is formatted", not Path("b").exists())
 
 

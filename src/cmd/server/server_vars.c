@@ -755,8 +755,11 @@ own_controller(const struct cmd_vars *e)
 static const char *
 inter_broker_listener(const struct cmd_vars *e)
 {
-	return cmd_vars_value(e, "inter.broker.listener.name",
-	    cmd_vars_value(e, "security.inter.broker.protocol", "PLAINTEXT"));
+	const char *name = configured(e, "inter.broker.listener.name");
+
+	if (*name == 0)
+		name = configured(e, "security.inter.broker.protocol");
+	return *name != 0 ? name : "PLAINTEXT";
 }
 
 /* Variables for ZooKeeper mode have no controller listener, and may use its usual port for clients. */
@@ -782,8 +785,10 @@ secure_controller_listener(struct cmd_vars *e)
 	const char *map = cmd_vars_value(e, map_key, conf_row_find(CONF_BROKERS, rk_str_of(map_key))->def);
 	struct rk_str protocol = item_named(map, name), prefix = rk_arena_print(e->arena, "listener.name.%s.", name);
 
-	if (protocol.len < 0 || strchr(map, '$') != NULL || item_named(map, "CONTROLLER").len >= 0)
+	if (strchr(map, '$') != NULL || item_named(map, "CONTROLLER").len >= 0)
 		return;
+	if (protocol.len < 0) /* the error should be about the inter-broker listener, not about the added one */
+		protocol = rk_str_of(node_uses(e, "SSL") || node_uses(e, "SASL") ? ":SSL" : ":PLAINTEXT");
 	cmd_vars_default(e, NULL, map_key, map);
 	find(e, rk_str_of(map_key))->value = rk_arena_print(e->arena, "%s,CONTROLLER%.*s", map, protocol.len, protocol.at).at;
 	if (has_word(protocol, "SSL"))
