@@ -499,12 +499,15 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter start
 	return put(c, (const uint8_t *)made.at, (uint32_t)made.len);
 }
 
+/* A horizon is never changed. A retention of a century or more means "for now, never", so it sets none. */
 static int64_t
 new_horizon(const struct st_compact *c, const uint8_t *batch, bool wanted)
 {
-	int64_t at = rk_after(c->now_ms, c->rules.delete_retention_ms);
+	const int64_t century_ms = INT64_C(36500) * 86400000;
 
-	return wanted && (kp_batch_attr(batch) & KP_ATTR_HORIZON) == 0 && at < INT64_MAX ? at : -1;
+	if (!wanted || (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0 || c->rules.delete_retention_ms >= century_ms)
+		return -1;
+	return c->now_ms + c->rules.delete_retention_ms;
 }
 
 static enum rk_err

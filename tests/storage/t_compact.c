@@ -332,13 +332,19 @@ END_TEST
 
 START_TEST(a_tombstone_may_stay_for_ever)
 {
-	how.delete_retention_ms = INT64_MAX;
+	how.delete_retention_ms = _i == 0 ? INT64_MAX : INT64_C(9223372036854);
 	put("a", "1", KP_NONE), put("a", NULL, KP_NONE);
 	for (int i = 0; i < 2; i++) {
 		roll();
 		compact();
 		ck_assert_uint_eq(count_of("a=null"), 1);
 	}
+	how.delete_retention_ms = DAY;
+	for (int i = 0; i < 2; i++, x.w.wall_ms += DAY + 1) {
+		roll();
+		compact();
+	}
+	ck_assert_uint_eq(count_of("a=null"), 0);
 }
 END_TEST
 
@@ -1299,7 +1305,7 @@ main(void)
 	tcase_add_test(c, a_round_goes_on_where_the_last_one_ended);
 	tcase_add_test(c, a_small_table_takes_several_rounds);
 	tcase_add_test(c, a_tombstone_stays_until_its_horizon);
-	tcase_add_test(c, a_tombstone_may_stay_for_ever);
+	tcase_add_loop_test(c, a_tombstone_may_stay_for_ever, 0, 2);
 	tcase_add_test(c, a_thinned_batch_is_dated_by_its_first_record);
 	tcase_add_test(c, the_times_of_records_are_kept_beside_a_horizon);
 	tcase_add_test(c, aborted_records_go_and_do_not_hide_others);
