@@ -98,8 +98,9 @@ hole_confirmed(struct mirror_partition *p, int64_t from, const uint8_t *b, int32
 		p->hole_end = kp_batch_base(b);
 		return false;
 	}
-	/* In Redpanda, the beginning of a transaction takes an offset, and is not returned. */
-	if (!p->at->topic->rules.compact && !mirror_is_redpanda(p->mirror->conf.source_cluster_id))
+	bool usual = mirror_is_redpanda(p->mirror->conf.source_cluster_id)
+	    && kp_batch_base(b) - from <= MIRROR_REDPANDA_GAP_MAX;
+	if (!p->at->topic->rules.compact && !usual)
 		rk_say_limited(&p->mirror->hole_lines, rk_now(p->mirror->set->env), RK_WARN, "Mirror %s: the source has no records "
 		    "at offsets %" PRId64 " to %" PRId64 " of %s-%d. Unless the topic was compacted there, check the source's log.",
 		    p->mirror->name, from, kp_batch_base(b) - 1, p->at->topic->name.at, p->at->index);

@@ -261,7 +261,8 @@ void mirror_on_epoch_end(struct mirror_partition *, struct kp_tip source, struct
 
 /* --- match.c. Both batches must be whole. Their CRCs may be wrong. */
 enum mirror_match { MATCH_DIFFERENT, MATCH_UNKNOWN, MATCH_SAME };
-enum mirror_match mirror_match_batches(const uint8_t *, const uint8_t *, struct rk_arena *);
+/* clears_flag: the source's cleaner may clear the transactional flag. */
+enum mirror_match mirror_match_batches(const uint8_t *, const uint8_t *, bool clears_flag, struct rk_arena *);
 
 /* --- verify.c */
 void mirror_verify_begin(struct mirror_partition *);

@@ -57,7 +57,7 @@ match_records(struct kp_records_iter *a, struct kp_records_iter *b)
 }
 
 enum mirror_match
-mirror_match_batches(const uint8_t *a, const uint8_t *b, struct rk_arena *arena)
+mirror_match_batches(const uint8_t *a, const uint8_t *b, bool clears_flag, struct rk_arena *arena)
 {
 	struct kp_records_iter of_a, of_b;
 
@@ -69,7 +69,7 @@ mirror_match_batches(const uint8_t *a, const uint8_t *b, struct rk_arena *arena)
 		return MATCH_DIFFERENT;
 	enum readability in_a = open_records(a, arena, &of_a), in_b = open_records(b, arena, &of_b);
 	bool renumbered = (in_a == MISNUMBERED && in_b == READABLE) || (in_a == READABLE && in_b == MISNUMBERED);
-	bool flag_cleared = ((kp_batch_attr(a) ^ kp_batch_attr(b)) & KP_ATTR_TXN) != 0;
+	bool flag_cleared = clears_flag && ((kp_batch_attr(a) ^ kp_batch_attr(b)) & KP_ATTR_TXN) != 0;
 	if (!is_compacted(a) && !is_compacted(b) && !renumbered && !flag_cleared)
 		return MATCH_DIFFERENT;
 	enum mirror_match found = in_a == READABLE && in_b == READABLE ? match_records(&of_a, &of_b) : MATCH_UNKNOWN;

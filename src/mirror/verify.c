@@ -7,6 +7,7 @@
 #include "protocol/batch.h"
 #include "protocol/gen/fetch.h"
 #include "src/mirror/inside.h"
+#include "src/mirror/redpanda.h"
 #include "storage/tiered/tiered.h"
 
 enum { STEP_FACTOR = 16 };
@@ -88,7 +89,8 @@ compare_batch(struct mirror_partition *p, const uint8_t *b, enum mirror_match *v
 	const uint8_t *own = (const uint8_t *)loaded.at;
 	if (err == RK_OK && loaded.len >= KP_BATCH_HEAD && kp_batch_shape(own, (size_t)loaded.len) == RK_OK
 	    && kp_batch_base(own) <= last && !is_placeholder(own)) {
-		enum mirror_match found = mirror_match_batches(own, b, &a);
+		bool clears_flag = mirror_is_redpanda(p->mirror->conf.source_cluster_id);
+		enum mirror_match found = mirror_match_batches(own, b, clears_flag, &a);
 		if (found != MATCH_DIFFERENT || kp_batch_check(own, (size_t)loaded.len) == RK_OK)
 			*verdict = found;
 	}

@@ -289,8 +289,10 @@ report_role(struct sync_round *r, const struct access_acl *a)
 {
 	bool deny = a->permission == ACCESS_DENY;
 
-	mirror_sync_problem(r, KP_PROBLEM_ACL, describe(r, a), "Redpanda's roles have no members here, so the ACL has no "
-	    "effect%s. Create it here for each member of the role, and then add it to acls.exclude.",
+	/* Warnings cannot crowd a DENY out of the report. */
+	(deny ? mirror_sync_problem : mirror_sync_warning)(r, KP_PROBLEM_ACL, describe(r, a),
+	    "Redpanda's roles have no members here, so the ACL has no effect%s. Create it here for each member of the "
+	    "role, and then add it to acls.exclude.",
 	    deny ? ", and no ALLOW is copied" : "");
 	return !deny;
 }
@@ -306,7 +308,8 @@ check_memberships(struct sync_round *r, const struct sync_acl_plan *p)
 			continue;
 		if (access_is_group(s->acl.principal))
 			r->acls->deny_ignored |= !mirror_sync_check_user_group(r, &s->acl, claim);
-		else if (rk_str_has_prefix(s->acl.principal, rk_lit(MIRROR_REDPANDA_ROLE)))
+		else if (mirror_is_redpanda(r->cluster_id)
+		    && rk_str_has_prefix(s->acl.principal, rk_lit(MIRROR_REDPANDA_ROLE)))
 			r->acls->deny_ignored |= !report_role(r, &s->acl);
 	}
 }

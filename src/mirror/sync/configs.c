@@ -146,7 +146,8 @@ report_guarantees(struct sync_round *r, const struct sync_topic *t, const result
 		here.min_insync_replicas = INT32_MAX;
 	SYNC_EACH(e, from->configs)
 		if (lost.len < 200 && is_guarantee(e->name)
-		    && mirror_sync_config_weaker(&here, (struct conf_pair){ e->name, e->value }))
+		    && mirror_sync_config_weaker(&here,
+		    (struct conf_pair){ e->name, mirror_redpanda_value(e->name, e->value) }))
 			lost = mirror_sync_print(r, "%s%s%.*s=%.*s", lost.at, lost.len > 0 ? ", " : "", SYNC_TEXT(e->name),
 			    SYNC_TEXT(e->value));
 	const struct core_topic *local = core_topic_of(r->node->core, t->id);
