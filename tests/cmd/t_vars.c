@@ -6,6 +6,7 @@ static struct rk_arena arena;
 static struct cmd_vars vars;
 static struct cmd_props file;
 static char said[4096];
+static const char *override[3]; /* up to the first NULL */
 static const char *there; /* the one path that exists */
 
 int
@@ -52,7 +53,9 @@ read_all(char *const *all)
 	static const struct conf_world world = {.file = content, .exists = exists};
 
 	said[0] = 0;
-	vars = (struct cmd_vars){.arena = &arena, .world = &world, .all = all, .data_dir = data_dir};
+	vars = (struct cmd_vars){.arena = &arena, .world = &world, .all = all, .data_dir = data_dir, .override = override};
+	while (override[vars.overrides] != NULL)
+		vars.overrides++;
 	return cmd_vars_read(&vars, file.count > 0 ? &file : NULL);
 }
 #define READ(...) read_all((char *[]){__VA_ARGS__, NULL})
@@ -131,7 +134,8 @@ START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
 {
 	static char roles[] = "KAFKA_PROCESS_ROLES=broker", plain[] = "KAFKA_LISTENERS=PLAINTEXT://:1",
 	    tls[] = "KAFKA_LISTENERS=A://:1,B://:2", sasl[] = "KAFKA_ADVERTISED_LISTENERS=c://c:1",
-	    map[] = "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT, B:SSL,C:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
+	    map[] = "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT, B:SSL,C:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,"
+	    "PLAINTEXT:PLAINTEXT";
 	/* The variable; a setting with which it is a warning (NULL: none); a setting with which it is an error. */
 	static char *const cases[][3] = {
 	    {"KAFKA_NUM_PARTITONS=3", sasl, NULL},
@@ -269,6 +273,27 @@ START_TEST(an_added_controller_listener_is_protected_like_the_inter_broker_one)
 	ck_assert_str_eq(get("listener.name.controller.plain.sasl.jaas.config"), "(not set)");
 	ck_assert(READ("KAFKA_LISTENERS=SSL://:1", "KAFKA_SECURITY_INTER_BROKER_PROTOCOL=SSL"));
 	ck_assert_ptr_nonnull(strstr(get("listener.security.protocol.map"), ",CONTROLLER:SSL"));
+
+	static char *const padded[] = {"KAFKA_INTER_BROKER_LISTENER_NAME=A ", "KAFKA_INTER_BROKER_LISTENER_NAME=A\r",
+	    "KAFKA_INTER_BROKER_LISTENER_NAME=\\u0041"};
+	for (uint32_t i = 0; i < rk_countof(padded); i++) {
+		ck_assert(READ(listeners, map, login, padded[i]));
+		ck_assert_str_eq(get("listener.security.protocol.map"), "A:SASL_SSL,B:PLAINTEXT,CONTROLLER:SASL_SSL");
+		ck_assert_str_eq(get("listener.name.controller.plain.sasl.jaas.config"), "x");
+	}
+	ck_assert(!READ(listeners, map, "KAFKA_INTER_BROKER_LISTENER_NAME=${env:NAME}"));
+	ck_assert_ptr_nonnull(strstr(said, "has no entry in listener.security.protocol.map"));
+
+	override[0] = "listener.name.a.ssl.client.auth=requested";
+	override[1] = "listener.name.a.ssl.client.auth=required";
+	ck_assert(READ(listeners, map, padded[0], "KAFKA_LISTENER_NAME_A_SSL_CLIENT_AUTH=none"));
+	ck_assert_str_eq(get("listener.name.controller.ssl.client.auth"), "required");
+	override[0] = "sasl.mechanism.inter.broker.protocol=PLAIN";
+	override[1] = "listener.name.A.ssl.client.auth=none"; /* the node ignores a name in upper case */
+	ck_assert(READ(listeners, map, padded[0], "KAFKA_LISTENER_NAME_A_SSL_CLIENT_AUTH=required"));
+	ck_assert_str_eq(get("listener.name.controller.ssl.client.auth"), "required");
+	ck_assert_str_eq(get("sasl.mechanism.controller.protocol"), "PLAIN");
+	override[0] = override[1] = NULL;
 }
 END_TEST
 
@@ -282,6 +307,10 @@ START_TEST(a_node_that_no_other_can_join_has_one_replica)
 	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "A=", "1"},
 	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3", "3"},
 	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_INTER_BROKER_LISTENER_NAME=B", "(not set)"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_DEFAULT_REPLICATION_FACTOR=1", "1"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_DEFAULT_REPLICATION_FACTOR=3", "(not set)"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_MIN_INSYNC_REPLICAS=2", "(not set)"},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", local, "KAFKA_TRANSACTION_STATE_LOG_MIN_ISR=2", "(not set)"},
 	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2", named, "A=", "(not set)"},
 	    {"KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:2,2@localhost:3", local, "A=", "(not set)"},
 	};
@@ -290,6 +319,10 @@ START_TEST(a_node_that_no_other_can_join_has_one_replica)
 		ck_assert(READ(roles, cases[i][0], cases[i][1], cases[i][2]));
 		ck_assert_str_eq(get("offsets.topic.replication.factor"), cases[i][3]);
 	}
+	override[0] = "default.replication.factor=3";
+	ck_assert(READ(roles, cases[0][0], local));
+	ck_assert_str_eq(get("transaction.state.log.min.isr"), "(not set)");
+	override[0] = NULL;
 }
 END_TEST
 

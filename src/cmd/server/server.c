@@ -283,7 +283,7 @@ with_conf(struct cmd_server *s)
 		return rc;
 	if (cmd_given(s->a, "daemon") && (cmd_server_check_http_ports(s->conf) != 0 || cmd_server_daemon(s->a) != 0))
 		return 1;
-	return serve(s);
+	return cmd_server_announce_broker() ? serve(s) : 1;
 }
 
 /* What is wrong with the options that belong to --dev; NULL: nothing. */

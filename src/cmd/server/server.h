@@ -69,8 +69,11 @@ int cmd_server_format(struct cmd_server *, bool really);
 /* Whether CLUSTER_ID, if it is set, is what cmd_server_check has found. */
 int cmd_server_same_cluster(const struct cmd_server *);
 /* False, after logging the cause, if a new node may be one of several ZooKeeper-mode brokers. Without test, it may
- * look for the others for a second, and leaves a thread running. */
+ * look for the others for a second. */
 bool cmd_server_is_lone_broker(struct cmd_server *, bool is_new, bool test);
+/* After that search, starts the thread that lets other brokers find this one. A daemon calls it after its fork.
+ * False, after logging the cause, if the thread cannot start. */
+bool cmd_server_announce_broker(void);
 
 /* --dev: the temporary directory alone. False: said. */
 bool cmd_server_dev_dir(struct cmd_server *);

@@ -244,15 +244,24 @@ variable_for(const struct cmd_vars *e, const char *prefix, const char *key)
 	return NULL;
 }
 
-/* The text that the command line, the environment or the file has for a key; "" if none has one. It does not depend
- * on which variables have been read so far. */
+/* The value of the last override of a key, or NULL. */
 static const char *
-configured(const struct cmd_vars *e, const char *key)
+overridden(const struct cmd_vars *e, const char *key)
 {
 	const char *value = NULL;
 
 	for (uint32_t i = e->overrides; i > 0 && value == NULL; i--)
 		value = value_if_named(e->override[i - 1], key);
+	return value;
+}
+
+/* The text that the command line, the environment or the file has for a key; "" if none has one. It does not depend
+ * on which variables have been read so far. */
+static const char *
+configured(const struct cmd_vars *e, const char *key)
+{
+	const char *value = overridden(e, key);
+
 	if (value == NULL)
 		value = variable_for(e, PREFIX, key);
 	if ((value == NULL || *value == 0) && e->bitnami)
@@ -548,7 +557,7 @@ set(struct cmd_vars *e, const char *variable, const char *key, const char *value
 {
 	struct cmd_setting *s = find(e, rk_str_of(key));
 
-	rk_assert(e->count < ROOM);
+	rk_assert(e->count < ROOM + e->overrides);
 	if (s == NULL)
 		e->at[e->count++] = (struct cmd_setting){variable, key, value};
 	else if (strcmp(s->value, value) != 0)
@@ -752,13 +761,22 @@ own_controller(const struct cmd_vars *e)
 	return rk_arena_print(e->arena, "127.0.0.1%s", port).at;
 }
 
+/* The value as the node will read it: an override wins, and surrounding spaces do not count. "" if there is none. */
+static const char *
+effective(const struct cmd_vars *e, const char *key)
+{
+	const char *value = overridden(e, key);
+
+	return rk_arena_str(e->arena, rk_str_trim(rk_str_of(value != NULL ? value : cmd_vars_value(e, key, "")))).at;
+}
+
 static const char *
 inter_broker_listener(const struct cmd_vars *e)
 {
-	const char *name = configured(e, "inter.broker.listener.name");
+	const char *name = effective(e, "inter.broker.listener.name");
 
 	if (*name == 0)
-		name = configured(e, "security.inter.broker.protocol");
+		name = effective(e, "security.inter.broker.protocol");
 	return *name != 0 ? name : "PLAINTEXT";
 }
 
@@ -775,6 +793,28 @@ add_controller_listener(struct cmd_vars *e, struct cmd_setting *listeners)
 	listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://127.0.0.1:%d", listeners->value, port).at;
 }
 
+/* Gives the controller listener the settings of the named one, unless it has its own. The first copy of a key wins. */
+static void
+copy_listener_settings(struct cmd_vars *e, const char *name)
+{
+	char *prefix = (char *)rk_arena_print(e->arena, "listener.name.%s.", name).at;
+	const struct cmd_setting *end = e->at + e->count;
+	size_t len = strlen(prefix);
+
+	for (char *c = prefix; *c != 0; c++)
+		*c = (char)tolower((unsigned char)*c);
+	for (uint32_t i = e->overrides; i > 0; i--) {
+		const char *pair = e->override[i - 1], *is;
+		if (strncmp(pair, prefix, len) == 0 && (is = strchr(pair + len, '=')) != NULL)
+			cmd_vars_default(e, NULL,
+			    rk_arena_print(e->arena, "listener.name.controller.%.*s", (int)(is - pair - len), pair + len).at, is + 1);
+	}
+	for (const struct cmd_setting *s = e->at; s < end; s++)
+		if (strncmp(s->key, prefix, len) == 0)
+			cmd_vars_default(e, s->variable,
+			    rk_arena_print(e->arena, "listener.name.controller.%s", s->key + len).at, s->value);
+}
+
 /* In ZooKeeper mode, the controller uses the inter-broker listener. The added listener therefore gets the protocol and
  * the settings of that one, unless the map has an entry for it. No certificate is for its loopback address. */
 static void
@@ -783,23 +823,25 @@ secure_controller_listener(struct cmd_vars *e)
 	static const char map_key[] = "listener.security.protocol.map";
 	const char *name = inter_broker_listener(e);
 	const char *map = cmd_vars_value(e, map_key, conf_row_find(CONF_BROKERS, rk_str_of(map_key))->def);
-	struct rk_str protocol = item_named(map, name), prefix = rk_arena_print(e->arena, "listener.name.%s.", name);
+	const char *mechanism = effective(e, "sasl.mechanism.inter.broker.protocol");
+	struct rk_str protocol = item_named(map, name);
 
-	if (strchr(map, '$') != NULL || item_named(map, "CONTROLLER").len >= 0)
+	if (overridden(e, map_key) != NULL || strchr(map, '$') != NULL || item_named(map, "CONTROLLER").len >= 0)
 		return;
-	if (protocol.len < 0) /* the error should be about the inter-broker listener, not about the added one */
-		protocol = rk_str_of(node_uses(e, "SSL") || node_uses(e, "SASL") ? ":SSL" : ":PLAINTEXT");
+	if (protocol.len < 0 && (node_uses(e, "SSL") || node_uses(e, "SASL"))) {
+		WRONG(e, "the inter-broker listener %s has no entry in %s, so the controller listener cannot get its protocol. "
+		    "Set inter.broker.listener.name to a listener in that map", name, map_key);
+		return;
+	}
+	if (protocol.len < 0)
+		protocol = rk_lit(":PLAINTEXT");
 	cmd_vars_default(e, NULL, map_key, map);
 	find(e, rk_str_of(map_key))->value = rk_arena_print(e->arena, "%s,CONTROLLER%.*s", map, protocol.len, protocol.at).at;
 	if (has_word(protocol, "SSL"))
 		cmd_vars_default(e, NULL, "listener.name.controller.ssl.endpoint.identification.algorithm", "");
-	if (has_word(protocol, "SASL"))
-		cmd_vars_default(e, NULL, "sasl.mechanism.controller.protocol",
-		    cmd_vars_value(e, "sasl.mechanism.inter.broker.protocol", NULL));
-	for (const struct cmd_setting *s = e->at, *end = s + e->count; s < end; s++)
-		if (strncasecmp(s->key, prefix.at, (size_t)prefix.len) == 0)
-			cmd_vars_default(e, s->variable,
-			    rk_arena_print(e->arena, "listener.name.controller.%s", s->key + prefix.len).at, s->value);
+	if (has_word(protocol, "SASL") && *mechanism != 0)
+		cmd_vars_default(e, NULL, "sasl.mechanism.controller.protocol", mechanism);
+	copy_listener_settings(e, name);
 }
 
 /* The names in Bitnami's and Debezium's images count even where they set nothing. */
@@ -854,15 +896,31 @@ has_loopback_host(const struct cmd_vars *e, struct rk_str text, const char *sepa
 	return port != NULL && conf_host_is_loopback(rk_arena_str(e->arena, (struct rk_str){host, (int32_t)(port - host)}).at);
 }
 
+/* Whether a key, or a pair "key=value", is a number of replicas above 1. */
+static bool
+needs_several_brokers(const char *key, const char *value)
+{
+	struct rk_str name = {key, (int32_t)strcspn(key, "=")};
+
+	return (has_word(name, "replication.factor") || has_word(name, "min.insync.replicas") || has_word(name, "min.isr"))
+	    && (strtol(value, NULL, 10) > 1 || strchr(value, '$') != NULL);
+}
+
 /* Whether the node is the only controller, and has a loopback address for that role or for replication. Other
- * containers are then not meant to join, so Kafka's default of three replicas would keep groups from ever working. */
+ * containers are then not meant to join, unless a setting needs them. Kafka's default of three replicas would keep
+ * groups from ever working. */
 static bool
 is_closed_cluster(const struct cmd_vars *e)
 {
-	const char *roles = cmd_vars_value(e, "process.roles", "");
-	const char *quorum = cmd_vars_value(e, "controller.quorum.voters", "");
-	struct rk_str advertised = item_named(cmd_vars_value(e, "advertised.listeners", ""), inter_broker_listener(e));
+	const char *roles = effective(e, "process.roles"), *quorum = effective(e, "controller.quorum.voters");
+	struct rk_str advertised = item_named(effective(e, "advertised.listeners"), inter_broker_listener(e));
 
+	for (uint32_t i = 0; i < e->count; i++)
+		if (needs_several_brokers(e->at[i].key, e->at[i].value))
+			return false;
+	for (uint32_t i = 0; i < e->overrides; i++)
+		if (strchr(e->override[i], '=') != NULL && needs_several_brokers(e->override[i], strchr(e->override[i], '=') + 1))
+			return false;
 	if (strstr(roles, "broker") == NULL || strstr(roles, "controller") == NULL || *quorum == 0
 	    || strchr(quorum, ',') != NULL)
 		return false;
@@ -940,7 +998,7 @@ cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 	e->bitnami = e->bitnami || is_for_bitnami(e);
 	struct cmd_regex *others = cmd_regex_new(e->bitnami && !e->file_only
 	    ? rk_arena_print(e->arena, "%s|%s", not_settings, bitnami_own).at : not_settings, why, sizeof why);
-	e->at = rk_arena_get(e->arena, ROOM, sizeof *e->at);
+	e->at = rk_arena_get(e->arena, ROOM + e->overrides, sizeof *e->at);
 	rk_assert(others != NULL && e->at != NULL);
 	for (char *const *v = e->all; *v != NULL && e->count + e->errors + e->ignored <= CMD_VARS_MAX; v++) {
 		const char *is = strchr(*v, '=');

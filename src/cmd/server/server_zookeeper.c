@@ -3,22 +3,17 @@
  * With such variables, a container becomes a single-node cluster, which is right only for a sole broker. So of the new
  * nodes with one ZooKeeper address, at most one may start. IDs are unique, so that is the one with the ID 1. A sole
  * broker often has the ID 0 or none, and then the very variables of one of several. It starts only if a UDP broadcast
- * would reach the others, and finds none. A higher ID suggests others, so it needs more evidence: no broker beyond the
- * broadcast could reach its inter-broker address. A ZooKeeper on loopback is shared only within a network namespace,
- * where an abstract socket serves as a lock. A node with data always starts, and running nodes that find each other log
- * an error. ZooKeeper itself is never contacted. */
+ * would reach the others, and finds none. A ZooKeeper on loopback is shared only within a network namespace, where an
+ * abstract socket serves as a lock. A node with data always starts, and running nodes that find each other log an
+ * error. With different addresses it is a warning, because those may or may not be members of one ensemble.
+ * ZooKeeper itself is never contacted. */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
-#include <linux/ethtool.h>
-#include <linux/sockios.h>
-#include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
-#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/un.h>
 #include "src/cmd/server/server.h"
-#include "src/config/network/addresses.h"
 #include "src/host/world.h"
 
 #define ADVICE "rookery has no ZooKeeper mode, so each container would become a separate cluster. For one cluster, " \
@@ -38,11 +33,12 @@ struct message {
 /* Static, because the thread runs until the process exits. */
 static struct {
 	int fd;
+	bool is_open;
 	struct message own;
 	char variable[40];
 } beacon;
 
-/* The value is "host:port,host:port/chroot". The order of the servers does not matter. */
+/* The value is "host:port,host:port/chroot". Neither the order of the servers nor a default port matters. */
 static uint64_t
 hash_of_address(const char *text)
 {
@@ -52,6 +48,8 @@ hash_of_address(const char *text)
 	for (size_t len; text < root; text += len + 1) {
 		len = strcspn(text, ",/");
 		struct rk_str server = rk_str_trim((struct rk_str){text, (int32_t)len});
+		if (server.len > 5 && memcmp(server.at + server.len - 5, ":2181", 5) == 0)
+			server.len -= 5;
 		hash += rk_hash(server.at, (size_t)server.len, 1);
 	}
 	return hash;
@@ -118,42 +116,6 @@ broadcast_reaches_all(struct cmd_server *s, const char *address)
 	return true;
 }
 
-/* A container's link to a bridge of its host is a veth device with Ethernet's MTU, or with Docker Desktop's. An overlay
- * network spans hosts without carrying broadcasts, and its headers reduce the MTU. */
-static bool
-leads_to_host_bridge(const char *interface)
-{
-	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
-	struct ifreq request = {.ifr_data = (void *)&info};
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-	if (fd < 0)
-		return false;
-	snprintf(request.ifr_name, sizeof request.ifr_name, "%s", interface);
-	bool known = ioctl(fd, SIOCETHTOOL, &request) == 0 && ioctl(fd, SIOCGIFMTU, &request) == 0;
-	close(fd);
-	return known && strcmp(info.driver, "veth") == 0 && (request.ifr_mtu == 1500 || request.ifr_mtu == 65535);
-}
-
-/* The brokers of a cluster connect to each other's inter-broker address. True: only this host can reach it. */
-static bool
-has_private_address(const struct conf *c)
-{
-	struct conf_listener l;
-	struct ifaddrs *all;
-	in_addr_t ip;
-
-	if (!conf_reaches(c, false, &l) || l.advertised_host == NULL || !resolve(l.advertised_host, &ip)
-	    || getifaddrs(&all) != 0)
-		return false;
-	bool found = conf_host_is_loopback(l.advertised_host);
-	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next)
-		if (i->ifa_addr != NULL && i->ifa_addr->sa_family == AF_INET && ip_of(i->ifa_addr) == ip)
-			found |= leads_to_host_bridge(i->ifa_name);
-	freeifaddrs(all);
-	return found;
-}
-
 /* The process holds the lock until it exits. */
 static bool
 lock_address(const char *address)
@@ -199,7 +161,7 @@ broadcast(enum kind kind)
 	freeifaddrs(all);
 }
 
-/* Waits for one datagram. True: it is from another node with the same ZooKeeper address. */
+/* Waits for one datagram. True: it is from another node. */
 static bool
 receive(int timeout_ms, struct message *m, struct sockaddr_in *from)
 {
@@ -207,7 +169,7 @@ receive(int timeout_ms, struct message *m, struct sockaddr_in *from)
 
 	return poll(&(struct pollfd){beacon.fd, POLLIN, 0}, 1, timeout_ms) > 0
 	    && recvfrom(beacon.fd, m, sizeof *m, MSG_DONTWAIT, (struct sockaddr *)from, &len) == sizeof *m
-	    && m->cluster == beacon.own.cluster && m->sender != beacon.own.sender;
+	    && m->sender != beacon.own.sender;
 }
 
 /* Another node's query counts too, so of two that start together at most one goes on. */
@@ -219,7 +181,7 @@ find_other_node(struct sockaddr_in *other)
 	for (int i = 0; i < QUERIES; i++) {
 		broadcast(QUERY);
 		for (int64_t until_ms = cmd_now_ms() + QUERY_MS, left_ms; (left_ms = until_ms - cmd_now_ms()) > 0;)
-			if (receive((int)left_ms, &m, other))
+			if (receive((int)left_ms, &m, other) && m.cluster == beacon.own.cluster)
 				return true;
 	}
 	return false;
@@ -229,18 +191,20 @@ static void *
 respond(void *unused)
 {
 	struct sockaddr_in from;
-	int64_t next_report_ms = 0;
+	int64_t next_report_ms[2] = {0};
 
 	broadcast(ANNOUNCEMENT);
 	for (struct message m;;) {
 		if (!receive(-1, &m, &from))
 			continue;
-		if (m.kind != QUERY && cmd_now_ms() >= next_report_ms) {
-			next_report_ms = cmd_now_ms() + REPORT_MS;
-			rk_say(RK_ERROR, "the broker at %s has the same %s, but belongs to a separate cluster. " ADVICE,
-			    inet_ntop(AF_INET, &from.sin_addr, (char[INET_ADDRSTRLEN]){0}, INET_ADDRSTRLEN), beacon.variable);
+		bool same = m.cluster == beacon.own.cluster;
+		if (m.kind != QUERY && cmd_now_ms() >= next_report_ms[same]) {
+			next_report_ms[same] = cmd_now_ms() + REPORT_MS;
+			rk_say(same ? RK_ERROR : RK_WARN, "the broker at %s has %s %s, and belongs to a separate cluster. " ADVICE,
+			    inet_ntop(AF_INET, &from.sin_addr, (char[INET_ADDRSTRLEN]){0}, INET_ADDRSTRLEN),
+			    same ? "the same" : "a different", beacon.variable);
 		}
-		if (m.kind != RESPONSE) {
+		if (m.kind == ANNOUNCEMENT || (m.kind == QUERY && same)) {
 			broadcast(RESPONSE);
 			usleep(QUERY_MS * 1000 / 2); /* so that no sender can make this node flood the network */
 		}
@@ -248,18 +212,20 @@ respond(void *unused)
 	return unused;
 }
 
-static const char *const ids[] = {"BROKER_ID", "NODE_ID"};
-static const char *const factors[] = {"OFFSETS_TOPIC_REPLICATION_FACTOR", "DEFAULT_REPLICATION_FACTOR"};
+/* A sole broker sets none of these above 1. The first two are its ID. */
+static const char *const numbers[] = {"BROKER_ID", "NODE_ID", "OFFSETS_TOPIC_REPLICATION_FACTOR",
+    "DEFAULT_REPLICATION_FACTOR"};
+enum { ID_NUMBERS = 2 };
 
 /* The names in Bitnami's and Debezium's images count even where they set nothing. */
 static const char *const prefixes[] = {"KAFKA_", "KAFKA_CFG_", ""};
 enum { PREFIXES = rk_countof(prefixes) };
 
-/* The variable of one of the two numbers that is above the limit, or NULL. */
+/* The variable of one of the first count numbers that is above the limit, or NULL. */
 static const char *
-variable_above(struct cmd_server *s, const char *const numbers[static 2], long limit)
+variable_above(struct cmd_server *s, uint32_t count, long limit)
 {
-	for (uint32_t i = 0; i < PREFIXES * 2; i++) {
+	for (uint32_t i = 0; i < PREFIXES * count; i++) {
 		const char *name = rk_arena_print(&s->arena, "%s%s", prefixes[i % PREFIXES], numbers[i / PREFIXES]).at;
 		const char *value = getenv(name);
 		if (value != NULL && strtol(value, NULL, 10) > limit)
@@ -268,34 +234,22 @@ variable_above(struct cmd_server *s, const char *const numbers[static 2], long l
 	return NULL;
 }
 
-/* The variable that suggests more brokers than a broadcast can rule out, or NULL. */
-static const char *
-sign_of_several(struct cmd_server *s, const char *address)
-{
-	const char *factor = variable_above(s, factors, 1), *id = variable_above(s, ids, 1);
-
-	if (factor != NULL || id == NULL)
-		return factor;
-	return !is_loopback(address) && broadcast_reaches_all(s, address) && has_private_address(s->conf) ? NULL : id;
-}
-
 bool
 cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 {
 	const struct cmd_setting *address = &s->vars.zookeeper;
 	struct sockaddr_in other;
-	pthread_t thread;
 
 	if (address->value == NULL)
 		return true;
-	const char *several = sign_of_several(s, address->value);
+	const char *several = variable_above(s, rk_countof(numbers), 1);
 	if (several != NULL) {
 		rk_say(is_new ? RK_ERROR : RK_WARN, "%s=%s and %s describe one of several brokers. " ADVICE, several,
 		    getenv(several), address->variable);
 		if (is_new)
 			return false;
 	}
-	if (is_new && variable_above(s, ids, 0) == NULL && !broadcast_reaches_all(s, address->value)) {
+	if (is_new && variable_above(s, ID_NUMBERS, 0) == NULL && !broadcast_reaches_all(s, address->value)) {
 		rk_say(RK_ERROR, "other brokers with %s=%s may run on other networks, where this one cannot look for them. "
 		    ADVICE, address->variable, address->value);
 		return false;
@@ -320,7 +274,22 @@ cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 		    address->value);
 		return false;
 	}
-	if (!cmd_given(s->a, "daemon") && host_thread_start(&thread, respond, NULL))
-		pthread_detach(thread);
+	beacon.is_open = true;
+	return true;
+}
+
+bool
+cmd_server_announce_broker(void)
+{
+	pthread_t thread;
+
+	if (!beacon.is_open)
+		return true;
+	if (!host_thread_start(&thread, respond, NULL)) {
+		rk_say(RK_ERROR, "cannot start the thread that responds to other brokers with %s: raise the limit on processes",
+		    beacon.variable);
+		return false;
+	}
+	pthread_detach(thread);
 	return true;
 }

@@ -1,6 +1,7 @@
 """The image under the engine, with the variables, volumes and commands of bitnami/kafka and confluentinc/cp-kafka."""
 import itertools
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -63,12 +64,12 @@ def start(engine, scratch):
     numbers = itertools.count()
     sh("podman", "network", "create", "net")
 
-    def start(variables, volumes={}, host=0, user=1000, command=None, options=("--read-only", "--read-only-tmpfs=false"), network="net"):
+    def start(variables, volumes={}, host=0, user=1000, command=None, options=("--read-only", "--read-only-tmpfs=false")):
         for folder in volumes.values():
             if not os.path.exists(folder):
                 sh("install", "-d", "-o", user, folder)
         service = Service(f"container{next(numbers)}")
-        sh("podman", "run", "-d", "--name", service.name, f"--network={network}", f"--network-alias=kafka{host}", f"--user={user}", "--cap-drop=all",
+        sh("podman", "run", "-d", "--name", service.name, "--network=net", f"--network-alias=kafka{host}", f"--user={user}", "--cap-drop=all",
            *(f"--env={name}={value}" for name, value in variables.items()), *(f"--volume={scratch}/{v}:{path}" for path, v in volumes.items()),
            *options, "rookery", *(["sh", "-ec", command] if command else []))
         return service
@@ -267,7 +268,7 @@ def broker(start):
     return broker
 
 
-@pytest.mark.parametrize("first_id, factor, most", [(1, 1, 1), (0, 1, 1), (None, 1, 1), (101, 1, 1), (1, 3, 0), (None, 3, 0)])
+@pytest.mark.parametrize("first_id, factor, most", [(1, 1, 1), (0, 1, 1), (None, 1, 1), (101, 1, 0), (1, 3, 0), (None, 3, 0)])
 def test_three_zookeeper_mode_brokers(broker, check, first_id, factor, most):
     nodes = [broker(i, f"v{i}", KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=factor, **({} if first_id is None else {"KAFKA_BROKER_ID": first_id + i}))
              for i in range(3)]
@@ -291,8 +292,8 @@ def test_lone_zookeeper_mode_broker(broker, start, check):
     first.shell(CREATE)
     check("a later one is refused", broker(0, "v0", "zk2:2181, zk1:2181").refused("another broker, at"))
     check("Bitnami's name counts too", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "zk1:2181,zk2:2181"}).refused("another broker, at"))
-    check("and so does its ID", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "localhost", "KAFKA_CFG_BROKER_ID": 2}).refused("KAFKA_CFG_BROKER_ID=2"))
-    check("Debezium's names count too", start({"ZOOKEEPER_CONNECT": "localhost", "BROKER_ID": 2}).refused(" BROKER_ID=2"))
+    check("and so does its ID", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "other", "KAFKA_CFG_BROKER_ID": 2}).refused("KAFKA_CFG_BROKER_ID=2"))
+    check("Debezium's names count too", start({"ZOOKEEPER_CONNECT": "other", "BROKER_ID": 2}).refused(" BROKER_ID=2"))
     check.equal("another chroot is another cluster", broker(0, "v0", "zk1:2181,zk2:2181/other", KAFKA_BROKER_ID=0).ready().stop(60), 0)
     check.equal("a node with data starts", broker(0, "v0", KAFKA_BROKER_ID=0, KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
     first.stop(60)
@@ -304,20 +305,24 @@ def test_lone_zookeeper_mode_broker(broker, start, check):
     check("Testcontainers can run several, each with its own ZooKeeper", all(node.settled() for node in embedded))
 
 
-def test_sole_broker_with_a_high_id(broker, start, check):
-    check("an address that other hosts may reach is refused", broker(
-        0, "v0", KAFKA_BROKER_ID=42, KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://192.0.2.1:9092").refused("KAFKA_BROKER_ID=42"))
-    sh("podman", "network", "create", "-o", "mtu=1450", "overlay")
-    check("so is a network with the MTU of an overlay", start(
-        {"KAFKA_ZOOKEEPER_CONNECT": "zk", "KAFKA_BROKER_ID": 42, "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092"},
-        network="overlay").refused("KAFKA_BROKER_ID=42"))
-    first = broker(0, "v0", KAFKA_BROKER_ID=42).ready()
-    check("a second broker is refused", broker(1, "v1", KAFKA_BROKER_ID=43).refused("another broker, at"))
-    check("which is no separate cluster", "belongs to a separate cluster" not in first.output())
-    first.stop(60)
-    nodes = [broker(1, "v1", KAFKA_BROKER_ID=43).ready(), broker(0, "v0", KAFKA_BROKER_ID=42).ready()]
-    check("brokers that were formatted in turn report each other",
-          until(lambda: all("belongs to a separate cluster" in node.output() for node in nodes), 60))
+def test_brokers_of_one_ensemble(broker, check):
+    first = broker(0, "v0", "zk1:2181", KAFKA_BROKER_ID=1).ready()
+    check("the ID 2 is refused with another member", broker(1, "v1", "zk2:2181", KAFKA_BROKER_ID=2).refused("KAFKA_BROKER_ID=2"))
+    check("the default port makes no difference", broker(1, "v1", "zk1", KAFKA_BROKER_ID=0).refused("another broker, at"))
+    check("a refused broker is no separate cluster", "belongs to a separate cluster" not in first.output())
+    second = broker(1, "v1", "zk2:2181", KAFKA_BROKER_ID=0).ready()
+    check("the IDs 0 and 1 with different members report each other",
+          until(lambda: all("has a different KAFKA_ZOOKEEPER_CONNECT" in node.output() for node in (first, second)), 60))
+    second.stop(60)
+    second = broker(1, "v1", "zk1:2181", KAFKA_BROKER_ID=0).ready()
+    check("so do brokers with data and one address",
+          until(lambda: all("has the same KAFKA_ZOOKEEPER_CONNECT" in node.output() for node in (first, second)), 60))
+
+
+def test_zookeeper_mode_daemon(start, check):
+    command = "kafka-server-start -daemon config/server.properties --override zookeeper.connect=zk:2181"
+    start({}, options=[], command=command + "; exec tail -n +1 -f rookery-server.out").ready()
+    check("a second broker finds it", start({}, host=1, options=[], command=command).refused("another broker, at"))
 
 
 def test_zookeeper_mode_without_an_address(start):
@@ -351,19 +356,39 @@ def test_zookeeper_mode_with_security(start, check, protocol):
 def test_command_for_zookeeper_mode(start, check):
     command = """exec bin/kafka-server-start.sh config/server.properties --override zookeeper.connect=zk:2181 \
         --override listeners=PLAINTEXT://0.0.0.0:9092 --override=advertised.listeners=PLAINTEXT://kafka0:9092 --override num.partitions=2"""
-    node = start({"KAFKA_LOG_RETENTION_HOURS": 1}, options=[], command=command).ready()
+    node = start({"KAFKA_LOG_RETENTION_HOURS": 1, "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092", "KAFKA_HEAP_OPTS": "-Xmx1g"},
+                 options=[], command=command).ready()
     node.shell(CREATE)
     check("the overrides apply", until(lambda: node.run("kafka-get-offsets", *LOCAL.split())[1] == "t:0:0\nt:1:0\n"))
     check.matches("the variables do not", node.shell(f"kafka-configs {LOCAL} --describe --all --topic t"), " retention.ms=604800000 ")
+    check.equal("only that one is named", re.findall(r"WARN (\S+) sets nothing", node.output()), ["KAFKA_LOG_RETENTION_HOURS"])
     check("a second broker is refused", start({}, host=1, options=[], command=command).refused("another broker, at"))
     check("so is an edited file", start({}, host=1, options=[], command="echo ssl.client.auth=required >> config/server.properties; " + command
                                         ).refused("cannot convert config/server.properties"))
 
 
-def test_init_container_waits(start, check):
-    init = start({}, host=1, command="kafka-topics --bootstrap-server PLAINTEXT://kafka0:9092 --create --topic t --replication-factor 1")
+def test_command_that_would_lose_settings(start, check):
+    def refused(text, variables={}, before=":", address="zk:2181"):
+        command = f"{before}; exec kafka-server-start /etc/kafka/server.properties --override zookeeper.connect={address}"
+        check(f"{variables or before}: {text}", start(variables, options=[], command=command).refused(text))
+
+    kraft = {"KAFKA_PROCESS_ROLES": "broker,controller", "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@kafka0:9093"}
+    refused("zookeeper.connect with an empty value", kraft, address="$KAFKA_ZOOKEEPER_CONNECT")
+    for name in *kraft, "KAFKA_AUTHORIZER_CLASS_NAME", "KAFKA_SSL_CLIENT_AUTH", "KAFKA_LISTENERS":
+        refused(f"ERROR {name} would be ignored", {name: "x"})
+    for before in "chmod 0 /etc/kafka", "ln -s missing /etc/kafka/server.properties":
+        refused("cannot convert /etc/kafka/server.properties", before=before)
+    for folder in "/mnt/shared/config", "/bitnami/kafka/config":
+        refused(f"cannot convert {folder}/server.properties", before=f"cp config/kraft/server.properties {folder}")
+    start({}, options=[], command="exec kafka-server-start /etc/kafka/server.properties --override zookeeper.connect=zk:2181").ready()
+
+
+@pytest.mark.parametrize("separator", " =")
+def test_init_container_waits(start, check, separator):
+    init = start({}, host=1, command=f"kafka-topics --bootstrap-server{separator}PLAINTEXT://kafka0:9092 --create --topic t --replication-factor 1")
     assert until(lambda: "Waiting up to 60 s" in init.output(), 60), init.output()
     node = start({"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092"})
     check("it succeeds once the broker runs", not init.settled() and init.state("ExitCode") == "0", init.output())
     check.equal("the topic exists", node.ready().shell(LIST), "t\n")
-    check("a malformed address fails at once", "Waiting" not in node.run("kafka-topics.sh", "--bootstrap-server=kafka0", "--list")[1])
+    status, text = node.run("kafka-topics.sh", "--list", *f"--bootstrap-server{separator}kafka0:port".split())
+    check("a malformed address fails at once", status != 0 and "Waiting" not in text, text)
