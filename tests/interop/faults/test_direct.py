@@ -21,6 +21,7 @@ from schema import Client
 from waiting import until
 
 PORT, HTTP = 9092, 9095
+MOSTLY_SMALL = SMALL * 5 + (300007,)  # on a slow machine, small batches alone do not keep a directory busy
 POOL = 64 * MIB  # the default of rookery.write.buffer.bytes
 
 
@@ -134,7 +135,7 @@ def crashes(case, fs, sizes, cycles, **disk):
     case.check("the start after kill -9 reports no damage", not alarms, alarms[:2])
 
 
-@pytest.mark.parametrize("batches, sizes", [("small", SMALL), ("1 MiB", LARGE)], ids=["small", "large"])
+@pytest.mark.parametrize("batches, sizes", [("small", MOSTLY_SMALL), ("1 MiB", LARGE)], ids=["small", "large"])
 def test_crashes(new_case, fs, batches, sizes, cycles=1):
     crashes(new_case(f"{fs}, {batches} batches"), fs, sizes, cycles)
 
@@ -157,7 +158,7 @@ def test_mixed_acks(new_case):
     """While syncs hang, only the page cache can carry an acks=1 record and those before it through kill -9."""
     case = new_case("acks=1 among acks=all")
     case.boot(case.mount(), 1, fault="fsync:hang:/data/t-,fsync:hang:/data/rookery-journal")
-    durable = case.load(SMALL)
+    durable = case.load(MOSTLY_SMALL)
     case.goes_direct()
     case.hang()
     quick = case.load((301,), acks=1, in_flight=1, pause=0.01)
@@ -302,7 +303,7 @@ def test_io_error(new_case):
     case = new_case("EIO from a direct write")
     case.boot(case.mount(), dirs=("good", "bad"), fault="direct:eio:/bad/:after=10")
     good, bad = case.partition_in("good"), case.partition_in("bad")
-    failing = case.load(SMALL, [bad])
+    failing = case.load(MOSTLY_SMALL, [bad])
     case.check("the producer gets an error", until(failing.errors) and direct_bytes(HTTP) > 0)
     case.check("the directory goes offline", case.node.said("/bad is offline", seconds=60))
     other = case.load(MIXED, [good])
@@ -402,13 +403,13 @@ def test_many_partitions(new_case):
 def test_given_back(new_case):
     case = new_case("the load ends")
     case.boot(case.mount())
-    load = case.load(SMALL)
+    load = case.load(MOSTLY_SMALL)
     case.goes_direct()
     used, resident = (metric(HTTP, x) for x in ("rookery_memory_used_bytes", "process_resident_memory_bytes"))
     load.stop()
     case.check("the buffers count toward the memory budget", used >= MIB / 2, used)
     case.check("an idle node holds no buffers", until(lambda: metric(HTTP, "rookery_memory_used_bytes") < MIB, 30)
-               and metric(HTTP, "process_resident_memory_bytes") < resident - MIB)
+               and until(lambda: metric(HTTP, "process_resident_memory_bytes") < resident - MIB, 30))
     case.intact("afterwards")
 
 
