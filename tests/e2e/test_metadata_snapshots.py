@@ -4,6 +4,7 @@ import time
 from pathlib import Path
 
 from cluster import BROKER, sh
+from node import cpu_seconds, threads
 from raw import batch
 from schema import Client, errors
 from waiting import until
@@ -33,26 +34,26 @@ def write_snapshot(c, topic):
     assert until(lambda: c[1].words().count(WRITTEN) > before, PATIENCE)
 
 
-def cpu_ns(m):
+def cpu_times(m):
     """Of the event loop, and of all other threads."""
-    times = {int(t.name): int((t / "schedstat").read_text().split()[0]) for t in Path(f"/proc/{m.server.pid}/task").iterdir()}
-    return times.pop(m.server.pid), sum(times.values())
+    loop = threads(m.server.pid)[m.server.pid][1]
+    return loop, cpu_seconds(m.server.pid) - loop
 
 
 def test_workers_write_and_load_snapshots(start_cluster):
     c = start_cluster(["rookery"] * 2, roles=ROLES, flat=True, lines=NO_RETENTION)
     for i in range(6):
         assert c.create(f"large-{i}", 9000, 1) == 0
-    loop, workers = cpu_ns(c[1])
+    loop, workers = cpu_times(c[1])
     for i in range(8):
         write_snapshot(c, f"filler-{i}")
-    assert cpu_ns(c[1])[0] - loop < cpu_ns(c[1])[1] - workers
+    assert cpu_times(c[1])[0] - loop < cpu_times(c[1])[1] - workers
 
     new = c.add("rookery", "broker")
     c.format(new)
     new.start()
     says(new, LOADED)
-    assert cpu_ns(new)[0] < 2 * cpu_ns(new)[1]  # its loop also starts the node, and reads the loaded image
+    assert cpu_times(new)[0] < 2 * cpu_times(new)[1]  # its loop also starts the node, and reads the loaded image
 
 
 def test_leader_keeps_a_bounded_log_for_a_live_node(start_cluster):

@@ -1,7 +1,7 @@
 """A change of one tenant costs the node the same CPU time with 100 and with 10,000 others (--set tenants=N)."""
-import glob
 import statistics
 
+from node import cpu_seconds
 from rules_lib import AUTHORIZER, add_acls, set_configs
 from sites import Site
 from waiting import TIMING
@@ -27,7 +27,7 @@ def fill(c, numbers):
 
 
 def cpu_ms(site):
-    return sum(int(open(path).read().split()[0]) for path in glob.glob(f"/proc/{site[1].server.pid}/task/*/schedstat")) / 1e6
+    return cpu_seconds(site[1].server.pid) * 1000
 
 
 def measure(site):

@@ -155,7 +155,7 @@ def test_files(check):
     check.equal("the log continues from the store", site.read("t"), records(15, 40))
     check.equal("an expired log keeps its end", [site.leader(t).produce(t, batch([b"x"]))[:2] for t in ("t", "expired")], [(0, 40), (0, 45)])
     remove_folders(site, "t-0/*.log", "t-0/*index", METADATA + "-*", "rookery-remote-metadata", "rookery-manifest.*")
-    assert site.start() and until(lambda: "Restart the node" in site[1].words() or serving(site, "t"), 20)
+    assert site.start() and until(lambda: "Restart the node" in site[1].words())
     site.term()
     assert site.start() and serving(site, "t")
     check.equal("the store is searched if the remote metadata is lost too", site.read("t"), records(15, 40))

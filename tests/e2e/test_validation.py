@@ -1,6 +1,5 @@
 """Produce validates the records of every batch as Kafka does, on the event loop and on network and compute threads."""
 import gzip
-import os
 import shutil
 import struct
 
@@ -9,6 +8,7 @@ import pytest
 import raw
 from cluster import sh
 from greedy import MIB, gzip_batch, hard_to_compress, zstd_bomb
+from node import cpu_seconds, threads as threads_of
 
 NONE, GZIP, SNAPPY, LZ4, ZSTD = range(5)
 UNKNOWN_SERVER_ERROR, INVALID_TIMESTAMP, INVALID_RECORD = -1, 32, 87
@@ -100,22 +100,19 @@ def test_consumer(start_node, connect, check):
     check("the producer is told the cause", "gzip data cannot be decompressed" in str(results[1][2]))
 
 
-def cpu_ns(pid):
+def cpu_times(pid):
     """Of the event loop, of the network threads and of all threads."""
-    times = {}
-    for thread in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{thread}/schedstat") as stat, open(f"/proc/{pid}/task/{thread}/comm") as name:
-            times[int(thread)] = name.read(), int(stat.read().split()[0])
-    return times[pid][1], sum(ns for name, ns in times.values() if name.startswith("network")), sum(ns for _, ns in times.values())
+    times = threads_of(pid)
+    return times[pid][1], sum(seconds for name, seconds in times.values() if name.startswith("network")), cpu_seconds(pid)
 
 
 def test_event_loop(threads, start_node, connect, check):
     node = start_node()
     c, data = connect(node), gzip_batch(hard_to_compress(MIB))
     c.produce(create(c, "t"), data)
-    before = cpu_ns(node.server.pid)
+    before = cpu_times(node.server.pid)
     codes = {c.produce("t", data, acks=1)[0] for _ in range(30)}
-    loop, network, total = (b - a for a, b in zip(before, cpu_ns(node.server.pid)))
+    loop, network, total = (b - a for a, b in zip(before, cpu_times(node.server.pid)))
     check("large batches are decompressed off the event loop", codes == {0} and loop < total / 3, f"{loop / total:.0%} on the loop")
     if threads:
         check("the network thread decompresses them", network > loop, f"{network / total:.0%} on the network thread")

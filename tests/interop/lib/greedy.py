@@ -1,12 +1,11 @@
 """greedy.py: a node with two tenants, and valid requests that cost it much CPU time or memory."""
-import os
 import random
 import struct
 import zlib
 
 import raw
 from cluster import sh
-from node import Node
+from node import Node, cpu_seconds, threads
 from raw import Conn, string, varint
 
 MIB = 1 << 20
@@ -55,12 +54,7 @@ super.users=User:ANONYMOUS
 
     def cpu_seconds(self):
         """(of the event loop's thread, of all threads)"""
-        tasks = f"/proc/{self.server.pid}/task"
-
-        def of(thread):
-            with open(f"{tasks}/{thread}/schedstat") as f:
-                return int(f.read().split()[0]) / 1e9
-        return of(self.server.pid), sum(map(of, os.listdir(tasks)))
+        return threads(self.server.pid)[self.server.pid][1], cpu_seconds(self.server.pid)
 
     def peak_mib(self):
         """The most resident memory since the last call."""

@@ -4,6 +4,7 @@ A Node formats a directory, starts the server on it, watches it and stops it, ge
 "ok NAME: WHAT", "FAIL NAME: WHAT" and "skip NAME: WHAT (WHY)", which the shell around counts.
 """
 import atexit
+import contextlib
 import os
 import resource
 import signal
@@ -33,6 +34,20 @@ def page(address, path="/metrics"):
 def checksums(folder):
     """{path: checksum} of all files below a folder."""
     return {path: zlib.crc32(path.read_bytes()) for path in Path(folder).rglob("*") if path.is_file()}
+
+
+def cpu_seconds(pid):
+    """The CPU time of a process, including its threads that have ended."""
+    return time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid names
+
+
+def threads(pid):
+    """{ID: (name, CPU seconds)} of the threads that run now. The event loop has the ID of the process."""
+    found = {}
+    for task in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            found[int(task.name)] = (task / "comm").read_text(), int((task / "schedstat").read_text().split()[0]) / 1e9
+    return found
 
 
 def metric(port, name):

@@ -8,11 +8,16 @@ TIMING = bool(os.environ.get("ROOKERY_TIMING"))  # bounds on elapsed time are as
 
 
 def until(condition, seconds=120, pause=0.02):
-    """Calls condition until it returns a true value or the time is over; returns its last result."""
+    """Calls condition until it returns a true value or the time is over; returns its last result.
+
+    Only a call that began after the time was over can fail the wait, because a call can itself take that long.
+    """
     end = time.monotonic() + seconds
-    while not (result := condition()) and time.monotonic() < end:
+    while True:
+        last = time.monotonic() >= end
+        if (result := condition()) or last:
+            return result
         time.sleep(pause)
-    return result
 
 
 class LivePath(PosixPath):

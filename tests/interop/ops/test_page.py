@@ -17,7 +17,7 @@ import time
 from browser import until
 from cluster import INTEROP, ROOKERY, sh
 from current import check
-from node import Node
+from node import Node, cpu_seconds
 from page_lib import (AUTHORIZER, AWAY, MARKUP, PAGE, SECURE, Again, Consumer, Producer, ask, b, cells, commit, ends_well, fetch,
                       http_ask, log_in, open_cluster, order, produce, protected_nodes, ready, session, shows, single, tiles,
                       topic_names, vouch)
@@ -486,7 +486,7 @@ def test_many(console):
         c.produce("topic-07777", batch([b"x" * 1000] * 20))
 
     def cpu_ms():
-        return sum(int(open(f"/proc/{n.server.pid}/task/{t}/schedstat").read().split()[0]) for t in os.listdir(f"/proc/{n.server.pid}/task")) / 1e6
+        return cpu_seconds(n.server.pid) * 1000
 
     def first_view():
         cpu, began = cpu_ms(), time.time()

@@ -14,6 +14,7 @@ import zlib
 import raw
 from current import check
 from neighbour import Neighbour
+from node import threads
 from raw import Closed, Conn, batch, string, varint
 
 MIB = 1 << 20
@@ -30,7 +31,7 @@ def rss():
 
 def fds():
     """But for the five that each network thread has from its start on."""
-    names = [open(f"/proc/{node.server.pid}/task/{t}/comm").read() for t in os.listdir(f"/proc/{node.server.pid}/task")]
+    names = [name for name, _ in threads(node.server.pid).values()]
     return len(os.listdir(f"/proc/{node.server.pid}/fd")) - 5 * sum(x.startswith("network-") for x in names)
 
 
