@@ -152,21 +152,31 @@ ignore_response(struct cl_ask *a, const void *res)
 	(void)res;
 }
 
+/* n: NULL for all brokers */
+static void
+set_config(struct cl *cl, const struct cl_node *n, const char *key, int64_t number)
+{
+	char value[24], id[16] = "";
+
+	snprintf(value, sizeof value, "%" PRId64, number);
+	if (n != NULL)
+		snprintf(id, sizeof id, "%d", n->id);
+	struct kp_incremental_alter_configs_req_resources_configs c = { .name = rk_str_of(key), .value = rk_str_of(value) };
+	struct kp_incremental_alter_configs_req_resources r = { .resource_type = 4, .resource_name = rk_str_of(id),
+		.configs = { &c, 1 } };
+	struct kp_incremental_alter_configs_req q = { .resources = { &r, 1 } };
+	cl_ask(&cl->admin, n != NULL ? n->id - 1 : cl_some_broker(cl), KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, 2 * SECOND,
+	    ignore_response, NULL);
+}
+
 static void
 pause_moves(struct cl *cl, int64_t until_ms)
 {
-	char value[24];
-	struct kp_incremental_alter_configs_req_resources_configs c = { .name = rk_lit("rookery.maintenance.until.ms") };
-	struct kp_incremental_alter_configs_req_resources r = { .resource_type = 4, .resource_name = rk_lit(""),
-		.configs = { &c, 1 } };
-	struct kp_incremental_alter_configs_req q = { .resources = { &r, 1 } };
-
-	snprintf(value, sizeof value, "%" PRId64, until_ms);
-	c.value = rk_str_of(value);
-	cl_ask(&cl->admin, cl_some_broker(cl), KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, 2 * SECOND, ignore_response, NULL);
+	set_config(cl, NULL, "rookery.maintenance.until.ms", until_ms);
 }
 
-/* A wall clock that steps back prolongs a pause, so the operator ends it. An earlier request may still arrive. */
+/* The operator ends a pause, which a wall clock that steps back prolongs, and lifts the throttles of a few KB per
+ * second that cl_config.c has set. An earlier request may still arrive. */
 static void
 resume_moves(void *arg, bool lost)
 {
@@ -175,6 +185,9 @@ resume_moves(void *arg, bool lost)
 	if (lost || cl->ending || !mv.resumes || cl->failure[0] != 0)
 		return;
 	pause_moves(cl, 0);
+	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n->broker && n->state == CL_UP && n->node->conf->replica_alter_log_dirs_io_max_bytes_per_second < INT64_MAX)
+			set_config(cl, n, "replica.alter.log.dirs.io.max.bytes.per.second", INT64_MAX);
 	cl_after(cl, 5 * SECOND, resume_moves, cl);
 }
 
