@@ -25,7 +25,8 @@ has_failed(const struct core_follower *f)
 static bool
 is_eligible(const struct core_follower *f)
 {
-	return f->active && !f->lost && !has_failed(f) && !f->excluded && (f->epoch == -1 || f->epoch == f->registered);
+	return f->active && !f->lost && !has_failed(f) && !f->excluded && !f->abandoned
+	    && (f->epoch == -1 || f->epoch == f->registered);
 }
 
 static bool

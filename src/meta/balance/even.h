@@ -34,7 +34,7 @@ struct meta_even_part {
 	int32_t had;        /* 1 or more */
 	int32_t want;       /* as many as it had, or more */
 	int32_t barred;     /* further brokers behind those in was, which must not get it */
-	uint64_t lost;      /* a bit for each place in was whose replica is to be replaced, but not into a fuller rack */
+	uint64_t lost;      /* a bit for each place in was whose replica is to be replaced */
 	int32_t urgency;    /* where room is short, the most urgent partition gets it */
 	int64_t bytes, rate;
 	bool fixed;         /* it counts where it is, and stays */
