@@ -3,6 +3,7 @@
 #include "base/direct/tail.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/core/dirs/departed.h"
+#include "src/core/upkeep/scrub_in.h"
 #include "storage/dir/pledge.h"
 #include "storage/manifest/check.h"
 #include "tests/core/replica_help.h"
@@ -132,8 +133,11 @@ other_appends_alone(void)
 
 START_TEST(a_replica_in_step_is_deleted_without_a_request)
 {
-	partition_is(1, 0, 1, only_1, 1, false);
-	replicas_are(1, 0, only_1, 1);
+	static const int32_t replicas[] = { 1, 2, 3 }, others[] = { 1, 3 };
+
+	replicas_are(1, 0, replicas, 3);
+	partition_is(1, 0, 1, others, 2, false);
+	replicas_are(1, 0, others, 2);
 	ck_assert_uint_eq(files("t-0"), 0);
 	run();
 	assert_deleted();
@@ -348,13 +352,41 @@ START_TEST(a_kafka_leader_proves_nothing)
 }
 END_TEST
 
+static void
+leader_finds_damage(void)
+{
+	ck_assert(st_damage_add(part("t", 0)->log,
+	    &(struct st_damage){ .len = 1, .end_offset = RECORDS, .fault = ST_SOUND + 1 }));
+}
+
 START_TEST(nor_does_one_with_a_damaged_segment)
 {
 	stop_repair_start();
-	ck_assert(st_damage_add(part("t", 0)->log,
-	    &(struct st_damage){ .len = 1, .end_offset = RECORDS, .fault = ST_SOUND + 1 }));
+	leader_finds_damage();
 	run();
 	assert_kept();
+}
+END_TEST
+
+START_TEST(not_even_to_its_last_follower_in_step)
+{
+	leader_finds_damage();
+	partition_is(1, 0, 1, only_1, 1, false);
+	replicas_are(1, 0, only_1, 1);
+	run();
+	assert_kept();
+}
+END_TEST
+
+/* As after a restart of the leader, which only then verifies the damage that it knew of. */
+START_TEST(nor_one_that_suspects_damage)
+{
+	stop_repair_start();
+	b.core->scrub->busy = true;
+	core_scrub_add(&b.core->scrub->suspects, (struct core_scrub_place){ part("t", 0)->topic->id, 0, RECORDS });
+	run();
+	assert_kept();
+	b.core->scrub->busy = false;
 }
 END_TEST
 
@@ -567,7 +599,8 @@ main(void)
 		a_rollback_that_later_elections_have_hidden_keeps_it, so_does_an_epoch_that_was_used_twice,
 		records_that_the_leader_has_deleted_on_purpose_go, records_that_an_unclean_leader_may_never_have_had_stay,
 		a_kafka_controller_may_have_forgotten_such_an_election, a_kafka_leader_proves_nothing,
-		nor_does_one_with_a_damaged_segment, nor_one_that_lacks_a_segment,
+		nor_does_one_with_a_damaged_segment, not_even_to_its_last_follower_in_step,
+		nor_one_that_suspects_damage, nor_one_that_lacks_a_segment,
 		the_folder_of_an_earlier_topic_is_kept, so_is_one_that_the_manifest_does_not_list,
 		and_one_whose_files_were_replaced, and_an_incomplete_one, a_broken_log_is_left_to_the_next_start,
 		a_full_disk_postpones_the_rename_and_fails_no_directory, a_replica_that_returns_continues_its_closed_log,

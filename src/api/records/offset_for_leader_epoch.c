@@ -5,8 +5,8 @@
 #include "src/api/may.h"
 #include "src/api/records/inherit.h"
 #include "src/api/steps.h"
-#include "src/core/dirs/departed.h"
 #include "src/core/replication/mirror.h"
+#include "src/core/upkeep/scrub.h"
 
 typedef struct kp_offset_for_leader_epoch_req_topics topic_in;
 typedef struct kp_offset_for_leader_epoch_req_topics_partitions part_in;
@@ -30,7 +30,7 @@ add_history(const struct core_partition *p, int32_t asked, part_out *o)
 	o->has_epoch = p->log != NULL && asked >= 0 && st_log_epoch_end(p->log, asked, &epoch, &end) == RK_OK
 	    && epoch == asked;
 	o->epoch_id = o->has_epoch ? st_log_epoch_id(p->log, asked) : 0;
-	o->intact = core_departed_may_confirm(p);
+	o->intact = core_scrub_is_intact(p);
 }
 
 static void

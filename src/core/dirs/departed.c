@@ -14,7 +14,6 @@
 #include "src/core/replication/rollback.h"
 #include "storage/dir/deletion.h"
 #include "storage/dir/opening.h"
-#include "storage/integrity/damage.h"
 #include "storage/manifest/check.h"
 
 enum { RETRY_MS = 1000, REQUEST_PARTITIONS = 256, ARENA_MAX = 1 << 20 };
@@ -239,13 +238,6 @@ open_logs(struct departed **all, uint32_t count)
 
 /* --- the comparison */
 
-bool
-core_departed_may_confirm(const struct core_partition *p)
-{
-	return !core_broken(p) && !core_folder_is_incomplete(&(struct core_folder){ p->topic, p->index, p->dir, p->log })
-	    && (p->log == NULL || (st_log_damage(p->log, 0) == NULL && !st_log_has_damaged_end(p->log)));
-}
-
 /* For a loaded log. False: no record is left that the leader could have. */
 static bool
 find_tip(struct departed *x, const struct st_epochs *epochs)
@@ -258,7 +250,7 @@ find_tip(struct departed *x, const struct st_epochs *epochs)
 }
 
 /* A leader responds from its list of epochs, without reading its records. An in-sync follower has a second copy.
- * Waiting for the whole ISR could deadlock two full brokers that each need the other to catch up. */
+ * Waiting for a third could deadlock two full brokers that each need the other to catch up. */
 static bool
 find_leader(struct departed *x)
 {
@@ -475,7 +467,8 @@ core_departed_response(struct core *c, const struct kp_offset_for_leader_epoch_r
 
 /* --- replicas that leave and return */
 
-/* A served fetch shows that the log is a prefix of the leader's. A leader knows the same of its followers. */
+/* A served fetch shows that the log is a prefix of the leader's. A leader knows the same of its followers. But a
+ * follower does not know whether the leader's copy is intact, which matters if that is the last one. */
 bool
 core_departed_in_step(const struct core_partition *p, const struct kp_partition_record *r)
 {
@@ -487,7 +480,7 @@ core_departed_in_step(const struct core_partition *p, const struct kp_partition_
 		return false;
 	if (p->leads)
 		return p->set != NULL && p->log != NULL && core_electable_end(p) >= rk_max(p->high, p->opened_end);
-	return p->follow != NULL && p->follow->status.start_epoch == p->leader_epoch;
+	return p->follow != NULL && p->follow->status.start_epoch == p->leader_epoch && r->isr.len >= 2;
 }
 
 void

@@ -22,9 +22,6 @@ int32_t core_departed_request(struct core *, struct rk_arena *, struct kp_offset
 /* Ends the request. res is NULL if it failed. Call core_departed_request next. */
 void core_departed_response(struct core *, const struct kp_offset_for_leader_epoch_res *res);
 
-/* --- for the leader's response: whether its log has no known damage and no missing files */
-bool core_departed_may_confirm(const struct core_partition *);
-
 /* --- for the core */
 void core_departed_init(struct core *);
 /* Takes over the files of a partition that is about to be freed. r assigns it to other brokers; NULL: its topic is

@@ -1,6 +1,7 @@
 /* scrub.c - schedules and throttles the background scrub: see scrub.h. */
 #include "base/formats/clock.h"
 #include "base/mem.h"
+#include "src/core/dirs/folder.h"
 #include "src/core/upkeep/scrub_in.h"
 #include "src/meta/image.h"
 
@@ -309,6 +310,18 @@ bool
 core_scrub_verifying(const struct core_partition *p, int64_t base)
 {
 	return has_place(&core_of(p)->scrub->segments, (struct core_scrub_place){ p->topic->id, p->index, base });
+}
+
+bool
+core_scrub_is_intact(const struct core_partition *p)
+{
+	const struct core_scrub_places *all = &core_of(p)->scrub->suspects;
+
+	for (uint32_t i = 0; i < all->count; i++)
+		if (core_scrub_partition(core_of(p), &all->at[i]) == p)
+			return false;
+	return !core_broken(p) && !core_folder_is_incomplete(&(struct core_folder){ p->topic, p->index, p->dir, p->log })
+	    && (p->log == NULL || (st_log_damage(p->log, 0) == NULL && !st_log_has_damaged_end(p->log)));
 }
 
 bool

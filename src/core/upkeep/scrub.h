@@ -27,6 +27,8 @@ void core_repair_response(struct core *, const struct kp_fetch_res *res);
  * copied to remote storage. */
 void core_scrub_segment(struct core_partition *, int64_t base);
 bool core_scrub_verifying(const struct core_partition *, int64_t base); /* that has not ended yet */
+/* Its log has no known or suspected damage, and no missing files. */
+bool core_scrub_is_intact(const struct core_partition *);
 
 struct core_scrub_counts {
 	uint64_t bytes, passes, damaged, repaired;
