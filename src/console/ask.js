@@ -206,18 +206,35 @@ export function offsets(parts, timestamp, field, troubles) {
 	});
 }
 
-function sizes(parts, alive, troubles) {
-	return atBrokers(parts, p => p.replicas.filter(b => alive.includes(b)), NAMED, troubles, async (broker, some) => {
+// Calls found with each of those brokers and some of its logs. A replica that moves to another directory has two.
+function logs(parts, brokers, troubles, found) {
+	return atBrokers(parts, p => p.replicas.filter(b => brokers.includes(b)), NAMED, troubles, async (broker, some) => {
 		const by = grouped(some, p => p.topic);
 		const got = await ask('DescribeLogDirs', broker,
 			{ topics: [...by].map(([topic, its]) => ({ topic, partitions: its.map(p => p.index) })) });
-		for (const t of got.results.flatMap(dir => dir.topics))
-			for (const p of t.partitions) {
-				const part = by.get(t.name).find(q => q.index === p.partition_index);
-				part.bytes = Math.max(part.bytes ?? 0, p.partition_size);
-				part.stored = (part.stored ?? 0) + p.partition_size;
-			}
+		found(broker, got.results.flatMap(dir => dir.topics.flatMap(t => t.partitions.map(p => ({ dir: dir.log_dir,
+			part: by.get(t.name).find(q => q.index === p.partition_index), bytes: p.partition_size, future: p.is_future_key })))));
 	});
+}
+
+const sizes = (parts, alive, troubles) => logs(parts, alive, troubles, (_, some) => {
+	for (const { part, bytes } of some) {
+		part.bytes = Math.max(part.bytes ?? 0, bytes);
+		part.stored = (part.stored ?? 0) + bytes;
+	}
+});
+
+// The replicas that move between the log directories of those brokers. The controller does not know of them.
+export async function directoryMoves(all, brokers) {
+	const list = [], troubles = [];
+	await logs(all.flatMap(t => t.parts), brokers, troubles, (broker, some) => {
+		for (const to of some.filter(log => log.future)) {
+			const from = some.find(log => log.part === to.part && !log.future), { topic, index } = to.part;
+			const bytes_left = Math.max(from?.bytes - to.bytes, 0), { rate } = pace(`move ${broker} ${topic} ${index}`, -bytes_left);
+			list.push({ topic, index, broker, from: from?.dir, to: to.dir, bytes_left, time_left_ms: rate ? 1000 * bytes_left / rate : -1 });
+		}
+	});
+	return { list, troubles };
 }
 
 // Copies of the topics, with offsets, sizes and rates. What is not known of one partition is NaN for its topic.

@@ -1,7 +1,7 @@
-// moves.js - the replicas that move between brokers: why, for how long, and why others wait. Also the pause.
+// moves.js - the replicas that move between brokers or directories: why, for how long, and why others wait. Also the pause.
 import * as ask from './ask.js';
 import { actionButton, check, field, openDialog, select } from './dialog.js';
-import { brokerLink, duration, failed, needs, theCluster, view, want } from './frame.js';
+import { SELDOM_MS, brokerLink, duration, failed, needs, partsOf, slower, theCluster, theTopics, view, want } from './frame.js';
 import { bytes, card, count, empty, exactDuration, h, link, matching, pagedTable, search, tag, tiles, time, wholeSeconds } from './show.js';
 
 const PAUSE_KEY = 'rookery.maintenance.until.ms', SET = 0, PAUSES_MS = [36e5, 4 * 36e5, 864e5, 7 * 864e5];
@@ -39,8 +39,19 @@ const movesCard = got => card('moves', 'Moving partitions', got.moves.length > 0
 	['Topic', m => link('topic', m.topic), '', m => m.topic], ['Partition', m => m.partition, 'n'], ['Reason', reasonTag, '', m => m.reason],
 	['From', m => brokers(m.removing)], ['To', m => brokers(m.adding)],
 	['Left to copy', m => bytes(m.bytes_left), 'n', m => m.bytes_left], ['Time left', timeLeft, 'n', m => m.time_left_ms],
-], matching(got.moves.map(m => ({ ...m, name: m.topic }))), got.moving > 0 ? 'No matching topics.' : 'No partition is moving.'),
+], matching(got.moves.map(m => ({ ...m, name: m.topic }))), got.moving > 0 ? 'No matching topics.' : 'No partition is moving between brokers.'),
 got.moving > got.moves.length && empty(`Only the first ${count(got.moves.length)} of ${count(got.moving)} moves are listed.`));
+
+function directoriesCard(c) {
+	const several = c.alive.filter(id => want('disks ' + id, () => ask.disks(id), SELDOM_MS)?.length > 1);
+	const topics = several.length > 0 && theTopics();
+	const got = topics && want('directory moves', () => ask.directoryMoves(topics, several), slower(partsOf(topics)));
+	return got?.list?.length > 0 && card('directories', 'Moving between log directories', null, pagedTable([
+		['Topic', m => link('topic', m.topic), '', m => m.topic], ['Partition', m => m.index, 'n'], ['Broker', m => brokerLink(m.broker)],
+		['From', m => m.from], ['To', m => m.to],
+		['Left to copy', m => bytes(m.bytes_left), 'n', m => m.bytes_left], ['Time left', timeLeft, 'n', m => m.time_left_ms],
+	], got.list));
+}
 
 const waitsCard = ({ waits }) => waits.length > 0 && card('waits', 'Waiting', null, pagedTable([
 	['Reason', reasonTag], ['Cause', w => [w.needs_operator && tag('needs action', 'bad'), w.text]],
@@ -57,7 +68,7 @@ function movesView() {
 		tiles(['Moving', count(got.moving), current], ['Queued', count(got.queued), current], ['Left to copy', bytes(got.bytes_left), current],
 			['Time left', timeLeft(got)], ['Repair', got.repair_delay_ms < 0 ? 'off' : `after ${duration(got.repair_delay_ms)}`],
 			['Balancing', got.balance_enabled ? 'on' : 'off']),
-		waitsCard(got), movesCard(got)];
+		waitsCard(got), movesCard(got), directoriesCard(c)];
 }
 
 view('moves', movesView, { title: 'Moves', order: 17, optional: true });

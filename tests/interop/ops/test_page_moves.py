@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cluster import ROOKERY, sh
 from current import check
-from page_lib import PAGE, b, cells, ends_well, fails, log_in, protected_nodes, shows, submit, tiles
+from page_lib import PAGE, b, cells, ends_well, fails, log_in, protected_nodes, ready, shows, single, submit, tiles
 
 URL = f"http://127.0.0.1:{PAGE}/#moves"
 
@@ -39,7 +39,7 @@ def test_moves(console):
     b.go(URL)
     log_in("admin", password)
     shows("nothing moves at first", lambda: (tiles("Moving", "Repair", "Balancing")(), b.text("#moves .empty")),
-          (["0", "after 15 min", "off"], "No partition is moving."))
+          (["0", "after 15 min", "off"], "No partition is moving between brokers."))
     subprocess.run([ROOKERY, "console-producer", *admin, "--topic", "orders"], input=(b"x" * 500_000 + b"\n") * 16, check=True, timeout=90)
     Path("plan.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 3]}]}))
     sh(ROOKERY, "reassign-partitions", *admin, "--execute", "--reassignment-json-file", "plan.json", "--throttle", 1024)
@@ -60,3 +60,23 @@ def test_moves(console):
     fails("and the pause another", "requires AlterConfigs on the cluster")
     ends_well(nodes[0])
     nodes[1].kill()
+
+
+def test_directory_moves(console):
+    folders = [str(Path(name).absolute()) for name in ("first", "second")]
+    node, admin = single("directories", "rookery.page.listener=PLAINTEXT\nlog.dirs=" + ",".join(folders)), ["--bootstrap-server", "127.0.0.1:9092"]
+    assert node.start() and ready()
+    sh(ROOKERY, "topics", *admin, "--create", "--topic", "orders")
+    subprocess.run([ROOKERY, "console-producer", *admin, "--topic", "orders"], input=(b"x" * 500 + b"\n") * 100_000, check=True, timeout=90)
+    source, target = sorted(folders, key=lambda folder: not Path(folder, "orders-0").exists())
+    Path("plan.json").write_text(json.dumps({"version": 1, "partitions": [
+        {"topic": "orders", "partition": 0, "replicas": [1], "log_dirs": [target]}]}))
+    sh(ROOKERY, "reassign-partitions", *admin, "--execute", "--reassignment-json-file", "plan.json", "--replica-alter-log-dirs-throttle", 200_000)
+    b.go(URL)
+    shows("a move between directories is listed with its size and time",
+          cells("directories", "Topic", "Partition", "Broker", "From", "To", "Left to copy", "Time left"),
+          lambda rows: rows[0][:5] == ["orders", "0", "1", source, target] and rows[0][5].endswith("MiB") and re.fullmatch(r"\d+ (s|min)", rows[0][6]))
+    b.shot("moves-directories")
+    sh(ROOKERY, "configs", *admin, "--alter", "--broker", 1, "--delete-config", "replica.alter.log.dirs.io.max.bytes.per.second")
+    shows("until it ends", lambda: (Path(target, "orders-0").exists(), b.text("#directories")), (True, ""))
+    ends_well(node)
