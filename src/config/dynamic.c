@@ -262,6 +262,30 @@ is_older_error(struct rk_str text, const struct conf_notes *before, const struct
 	return false;
 }
 
+/* A copy with the listeners that the texts ask for, which need not be running. Stored listeners that no longer fit the
+ * file are left out, because they must not block other changes. */
+static struct conf *
+as_stored(const struct conf *c, struct rk_arena *a)
+{
+	struct conf_notes notes = {.arena = a};
+	struct conf *copy = conf_clone(c);
+
+	conf_derive(copy, &notes);
+	if (notes.errors > 0) {
+		put(copy, CONF_THIS_BROKER, rk_lit("listeners"), RK_STR_NULL, RK_STR_NULL);
+		put(copy, CONF_THIS_BROKER, rk_lit("listener.security.protocol.map"), RK_STR_NULL, RK_STR_NULL);
+		conf_derive(copy, &notes);
+	}
+	return copy;
+}
+
+/* Another node's deletions and listeners have no meaning in this node's configuration. */
+static bool
+can_try_for_others(struct conf_pair p)
+{
+	return p.value.len >= 0 && !conf_listens(p.name) && !conf_begins(p.name, "listener.name.");
+}
+
 static enum rk_err
 check_change(const struct conf *c, bool foreign, enum conf_target target, const struct conf_pair *p, uint32_t n,
     struct rk_arena *a, struct rk_str *why)
@@ -270,18 +294,12 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 
 	if (!conf_dynamic_well_formed(c, target, p, n, a, why))
 		return RK_INVALID_REQUEST;
-	struct conf *tried = conf_clone(c);
-	for (uint32_t i = 0; i < n; i++)
-		if (!foreign || !conf_listens(p[i].name))
-			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
 	bool listeners = !foreign && changes_listeners(p, n);
+	struct conf *stored = as_stored(c, a), *tried = conf_clone(listeners ? c : stored);
+	for (uint32_t i = 0; i < n; i++)
+		if (!foreign || can_try_for_others(p[i]))
+			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
 	conf_derive(tried, &notes);
-	if (notes.errors > 0 && !listeners) { /* stored listeners that no longer fit the file must not block other changes */
-		put(tried, CONF_THIS_BROKER, rk_lit("listeners"), RK_STR_NULL, RK_STR_NULL);
-		put(tried, CONF_THIS_BROKER, rk_lit("listener.security.protocol.map"), RK_STR_NULL, RK_STR_NULL);
-		notes = (struct conf_notes){.arena = a};
-		conf_derive(tried, &notes);
-	}
 	if (notes.errors == 0) {
 		(foreign ? conf_single_key_rules : conf_rules)(tried, &notes);
 		(foreign ? conf_single_key_rules : conf_rules)(c, &before);
@@ -293,7 +311,7 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 		*why = compare(c, tried, listeners, a);
 	if (why->len < 0 && tried->max_connection_creation_rate <= 0)
 		*why = invalid_change(a, "Invalid max.connection.creation.rate %d", tried->max_connection_creation_rate);
-	struct rk_str demand = conf_new_demand(conf_demands(c, a), conf_demands(tried, a));
+	struct rk_str demand = conf_new_demand(conf_demands(stored, a), conf_demands(tried, a));
 	if (why->len < 0 && demand.len >= 0)
 		*why = invalid_change(a, "%.*s", demand.len, demand.at);
 	if (why->len >= 0) { /* the rules across keys also see what was stored before */
@@ -302,6 +320,7 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 		conf_conceal(tried, text, sizeof text);
 		*why = rk_arena_str(a, rk_str_of(text));
 	}
+	conf_free(stored);
 	conf_free(tried);
 	return why->len >= 0 || a->over ? RK_INVALID_REQUEST : RK_OK;
 }

@@ -223,27 +223,11 @@ of_tokens(const struct conf_listener *l, struct demands *d)
 		of_class(l, NULL, "sasl.oauthbearer.jwt.validator.class", "validate OAuth tokens on", d);
 }
 
-/* Without its own key, the listener would use the node's, such as a trust store with other authorities. */
-static void
-of_placeholders(const struct conf_listener *l, struct demands *d)
-{
-	struct rk_str prefix = rk_arena_print(d->a, "listener.name.%s.", l->name);
-
-	for (const struct conf_extra *e = d->c->extra; e != NULL && prefix.len > 0; e = e->next)
-		if ((e->unresolved[CONF_ALL_BROKERS] || e->unresolved[CONF_THIS_BROKER])
-		    && strncasecmp(e->name, prefix.at, (size_t)prefix.len) == 0) {
-			add(d, NULL, NULL, "listeners", "a placeholder in the dynamic config %.250s has no value on this node; "
-			    "provide it, and set that config again", e->name);
-			return;
-		}
-}
-
 static void
 of_listener(const struct conf_listener *l, struct demands *d)
 {
 	static const char *const by[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "GSSAPI", "OAUTHBEARER"};
 
-	of_placeholders(l, d);
 	of_tls(l, d);
 	of_class(l, NULL, "principal.builder.class", "build the principals of", d); /* on PLAINTEXT, too */
 	if (!conf_logs_in(l))

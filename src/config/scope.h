@@ -9,7 +9,7 @@ const char *conf_file_text(const struct conf *, const char *name);
 rk_must_use bool conf_dynamic_well_formed(const struct conf *, enum conf_target, const struct conf_pair *,
     uint32_t count, struct rk_arena *, struct rk_str *why);
 /* Like conf_dynamic_check, for changes that are meant for other nodes. It leaves out the rules that compare a value
- * with the node's other configs, its directories or its previous value. */
+ * with the node's other configs, its listeners, its directories or its previous value. */
 rk_must_use enum rk_err conf_dynamic_check_foreign(const struct conf *, enum conf_target, const struct conf_pair *,
     uint32_t count, struct rk_arena *, struct rk_str *why);
 #endif

@@ -1,6 +1,7 @@
 /* t_guard.c - the classes of dynamic keys, providers and placeholders, and misnamed keys that ask for protection. */
 #include "src/config/guard.h"
 #include "src/config/network/listeners.h"
+#include "src/config/scope.h"
 #include "tests/claim.h"
 
 #define PROVIDER "org.apache.kafka.common.config.provider."
@@ -69,6 +70,50 @@ needs_super_user(const char *prefix, const char *key)
 {
 	return conf_needs_super_user(rk_arena_print(&arena, "%s%s", prefix, key), rk_lit("1"));
 }
+
+/* The pairs of "k=v;k=v". A bare key is a deletion. */
+static uint32_t
+pairs_of(const char *text, struct conf_pair p[8])
+{
+	struct rk_str rest = rk_str_of(text), one;
+	uint32_t n = 0;
+
+	for (; conf_cut(&rest, ';', &one); n++) {
+		ck_assert(conf_cut(&one, '=', &p[n].name));
+		p[n].value = one.len > 0 ? one : RK_STR_NULL;
+	}
+	return n;
+}
+
+static bool
+accepts(const char *changes)
+{
+	struct conf_pair p[8];
+
+	return conf_dynamic_check(conf, CONF_THIS_BROKER, p, pairs_of(changes, p), &arena, &why) == RK_OK;
+}
+
+/* Stores the changes without a check, and returns how many listeners would then be opened. */
+static uint32_t
+opens_after(const char *changes)
+{
+	struct conf_listener_changes result;
+	struct conf_pair p[8];
+
+	for (uint32_t i = 0, n = pairs_of(changes, p); i < n; i++)
+		(void)!conf_set_dynamic(conf, CONF_THIS_BROKER, p[i].name, p[i].value, &arena, &why);
+	why = conf_listener_changes(conf, &arena, &result);
+	return result.adds;
+}
+
+static bool
+because(const char *part)
+{
+	return rk_str_contains(why, rk_str_of(part));
+}
+
+#define ADD "listeners=IN://h:1,EXT://h:2,SASL_SSL://h:3,ELSEWHERE://h:4"
+#define OWN "listener.name.elsewhere."
 
 START_TEST(every_dynamic_key_is_classified)
 {
@@ -254,6 +299,32 @@ START_TEST(a_demand_that_is_met_or_is_for_others_does_not)
 }
 END_TEST
 
+START_TEST(a_listener_that_stays_closed_blocks_no_other_change)
+{
+	ck_assert_uint_eq(opens_after(ADD ";" OWN "ssl.key.password=${env:A};" OWN "ssl.truststore.location=${env:B}"), 0);
+	ck_assert(accepts("log.retention.ms=5"));
+	ck_assert(accepts(OWN "ssl.key.password=x") && accepts(OWN "ssl.truststore.location=/ca"));
+	ck_assert(!accepts(ADD) && because("has no value"));
+	ck_assert(accepts("listeners"));
+	ck_assert_uint_eq(opens_after(OWN "ssl.key.password;" OWN "ssl.truststore.location;"
+	    OWN "principal.builder.class=x.Y"), 0);
+	ck_assert(accepts("log.retention.ms=5"));
+}
+END_TEST
+
+START_TEST(another_brokers_listeners_are_not_mistaken_for_ours)
+{
+	static const char *const changes[] = { "listener.name.sasl_ssl.principal.builder.class",
+		"listener.name.new.ssl.client.auth=required" };
+	struct conf_pair p[8];
+
+	configure("listener.name.sasl_ssl.principal.builder.class=x.Y");
+	(void)opens_after("listener.name.sasl_ssl.principal.builder.class=org.apache.kafka.DefaultKafkaPrincipalBuilder");
+	for (size_t i = 0; i < rk_countof(changes); i++)
+		ck_assert_int_eq(conf_dynamic_check_foreign(conf, CONF_THIS_BROKER, p, pairs_of(changes[i], p), &arena, &why), RK_OK);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -261,7 +332,9 @@ main(void)
 		stored_providers_and_super_users_are_ignored, a_stored_placeholder_without_a_value_does_not_become_a_password,
 		an_added_listener_waits_for_its_placeholders,
 		messages_show_the_placeholder, changing_one_key_does_not_reveal_the_value_of_another,
-		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not };
+		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not,
+		a_listener_that_stays_closed_blocks_no_other_change,
+		another_brokers_listeners_are_not_mistaken_for_ours };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);
 }

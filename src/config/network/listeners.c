@@ -71,6 +71,20 @@ advertise(const struct conf *c, struct conf_listener *l, struct rk_arena *a)
 	return true;
 }
 
+/* A key of the listener whose placeholder has no value, or NULL. The listener would use the node's key instead, such as
+ * a trust store with other authorities. */
+static const char *
+unresolved_key(const struct conf *c, const struct conf_listener *l, struct rk_arena *a)
+{
+	struct rk_str prefix = rk_arena_print(a, "listener.name.%s.", l->name);
+
+	for (const struct conf_extra *e = c->extra; e != NULL && prefix.len > 0; e = e->next)
+		if ((e->unresolved[CONF_ALL_BROKERS] || e->unresolved[CONF_THIS_BROKER])
+		    && strncasecmp(e->name, prefix.at, (size_t)prefix.len) == 0)
+			return e->name;
+	return NULL;
+}
+
 static struct rk_str
 compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, struct conf_listener_changes *out)
 {
@@ -92,13 +106,18 @@ compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, str
 			    w->is_controller ? "is a controller listener" : "needs a port from 1 to 65535");
 		if (staying + out->adds == CONF_LISTENERS)
 			return rk_arena_print(a, "a node can have at most %d listeners", CONF_LISTENERS);
+		const char *key = unresolved_key(wanted, w, a);
+		if (key != NULL)
+			return rk_arena_print(a, "a placeholder in the dynamic config %.250s has no value on this node; provide it, and "
+			    "set that config again", key);
 		struct conf_listener *added = &out->added[out->adds++];
 		*added = (struct conf_listener){ .name = rk_arena_str(a, rk_str_of(w->name)).at,
 			.host = rk_arena_str(a, rk_str_of(w->host)).at, .port = w->port, .protocol = w->protocol };
 		if (!a->over && !is_in_file(c, w->name) && !advertise(c, added, a))
 			return rk_arena_print(a, "the advertised.listeners of the listener %s must be one NAME://host:port", w->name);
 	}
-	return a->over ? rk_lit("out of memory") : RK_STR_NULL;
+	struct rk_str demand = out->adds > 0 ? conf_new_demand(conf_demands(c, a), conf_demands(wanted, a)) : RK_STR_NULL;
+	return a->over ? rk_lit("out of memory") : demand;
 }
 
 struct rk_str
@@ -111,8 +130,6 @@ conf_listener_changes(const struct conf *c, struct rk_arena *a, struct conf_list
 	conf_derive(wanted, &notes);
 	struct rk_str why = notes.errors == 0 ? compare(c, wanted, a, out)
 	    : notes.count > 0 ? notes.at[notes.count - 1].text : rk_lit("out of memory");
-	if (why.len < 0 && out->adds > 0)
-		why = conf_new_demand(conf_demands(c, a), conf_demands(wanted, a));
 	if (why.len >= 0)
 		*out = (struct conf_listener_changes){ 0 };
 	conf_free(wanted);
