@@ -223,6 +223,16 @@ too_many(const struct conf_pair *p, uint32_t n, struct rk_arena *a)
 	    "is %d. Split it into several IncrementalAlterConfigs requests.", values, VALUES_MAX);
 }
 
+static struct rk_str
+endpoint_refusal(struct conf_pair p, struct rk_arena *a)
+{
+	if (p.value.len < 0 || conf_has_placeholder(p.value))
+		return RK_STR_NULL;
+	const char *text = rk_arena_str(a, rk_str_trim(p.value)).at;
+	return text != NULL && conf_parse_endpoint(text, &(struct rk_str){0}, &(int32_t){0}) ? RK_STR_NULL
+	    : invalid_change(a, "%.*s must be one NAME://host:port", p.name.len, p.name.at);
+}
+
 bool
 conf_dynamic_well_formed(const struct conf *c, enum conf_target target, const struct conf_pair *p, uint32_t n,
     struct rk_arena *a, struct rk_str *why)
@@ -241,6 +251,8 @@ conf_dynamic_well_formed(const struct conf *c, enum conf_target target, const st
 		*why = conf_jaas_refusal(c, p[i], a);
 		if (why->len < 0)
 			*why = conf_user_groups_refusal(target, p[i], a);
+		if (why->len < 0 && r != NULL && of_listener && strcmp(r->name, "advertised.listeners") == 0)
+			*why = endpoint_refusal(p[i], a);
 	}
 	if (why->len < 0)
 		*why = faulty(NEEDS_BROKER, target, p, n, a);

@@ -27,7 +27,8 @@ matches(void *arg, const char *pattern, const char *text, struct rk_arena *a, st
 	return strcmp(pattern, text) == 0;
 }
 
-/* A node with the listeners IN (PLAINTEXT), EXT (SSL) and SASL_SSL, and these lines. */
+/* A node with the listeners IN (PLAINTEXT), EXT (SSL) and SASL_SSL, and these lines. Lines that begin with
+ * listeners= override those defaults. */
 static void
 configure(const char *lines)
 {
@@ -40,7 +41,8 @@ configure(const char *lines)
 	    "listeners=IN://h:1,EXT://h:2,SASL_SSL://h:3\nsasl.enabled.mechanisms=PLAIN\nsuper.users=User:admin\n"
 	    "listener.security.protocol.map=IN:PLAINTEXT,EXT:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT,ELSEWHERE:SSL\n"
 	    "config.providers=env\nconfig.providers.env.class=" PROVIDER "EnvVarConfigProvider\n"
-	    "config.providers.env.param.allowlist.pattern=OPEN\n", lines), NULL, 0, &notes);
+	    "config.providers.env.param.allowlist.pattern=OPEN\n%s", lines,
+	    strstr(lines, "listeners=") == lines ? lines : ""), NULL, 0, &notes);
 	ck_assert_msg(notes.errors == 0, "%s", notes.at[notes.count - 1].text.at);
 }
 
@@ -325,6 +327,16 @@ START_TEST(another_brokers_listeners_are_not_mistaken_for_ours)
 }
 END_TEST
 
+START_TEST(a_change_that_would_close_the_added_listeners_is_refused)
+{
+	configure("listeners=IN://h:1\nrookery.page.listener=IN\nrookery.http.listeners=:9644");
+	ck_assert_uint_eq(opens_after("listeners=IN://h:1,ELSEWHERE://h:4"), 1);
+	ck_assert(!accepts(OWN "ssl.client.auth=required") && because("web console"));
+	ck_assert(!accepts(OWN "advertised.listeners=h:9095") && because("NAME://host:port"));
+	ck_assert(accepts(OWN "advertised.listeners=ELSEWHERE://h:9095"));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -334,7 +346,8 @@ main(void)
 		messages_show_the_placeholder, changing_one_key_does_not_reveal_the_value_of_another,
 		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not,
 		a_listener_that_stays_closed_blocks_no_other_change,
-		another_brokers_listeners_are_not_mistaken_for_ours };
+		another_brokers_listeners_are_not_mistaken_for_ours,
+		a_change_that_would_close_the_added_listeners_is_refused };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);
 }

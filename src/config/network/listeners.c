@@ -55,9 +55,9 @@ same_address(const struct conf_listener *a, const struct conf_listener *b)
 /* advertised.listeners cannot change while a node runs, but the same key with the listener's prefix can. Without it, a
  * wildcard stands for the host that the broker's first listener advertises. False: that key is invalid. */
 static bool
-advertise(const struct conf *c, struct conf_listener *l, struct rk_arena *a)
+advertise(const struct conf *c, const struct conf *wanted, struct conf_listener *l, struct rk_arena *a)
 {
-	const char *own = conf_listener_own(c, l->name, NULL, "advertised.listeners");
+	const char *own = conf_listener_own(wanted, l->name, NULL, "advertised.listeners");
 	struct rk_str host = rk_str_of(l->host);
 
 	l->advertised_port = l->port;
@@ -113,7 +113,7 @@ compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, str
 		struct conf_listener *added = &out->added[out->adds++];
 		*added = (struct conf_listener){ .name = rk_arena_str(a, rk_str_of(w->name)).at,
 			.host = rk_arena_str(a, rk_str_of(w->host)).at, .port = w->port, .protocol = w->protocol };
-		if (!a->over && !is_in_file(c, w->name) && !advertise(c, added, a))
+		if (!a->over && !is_in_file(c, w->name) && !advertise(c, wanted, added, a))
 			return rk_arena_print(a, "the advertised.listeners of the listener %s must be one NAME://host:port", w->name);
 	}
 	struct rk_str demand = out->adds > 0 ? conf_new_demand(conf_demands(c, a), conf_demands(wanted, a)) : RK_STR_NULL;
