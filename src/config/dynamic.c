@@ -323,7 +323,7 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 		*why = compare(c, tried, listeners, a);
 	if (why->len < 0 && tried->max_connection_creation_rate <= 0)
 		*why = invalid_change(a, "Invalid max.connection.creation.rate %d", tried->max_connection_creation_rate);
-	struct rk_str demand = conf_new_demand(conf_demands(stored, a), conf_demands(tried, a));
+	struct rk_str demand = conf_new_demand(stored, tried, false, a);
 	if (why->len < 0 && demand.len >= 0)
 		*why = invalid_change(a, "%.*s", demand.len, demand.at);
 	if (why->len >= 0) { /* the rules across keys also see what was stored before */

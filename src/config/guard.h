@@ -29,6 +29,6 @@ struct rk_str conf_unresolved(const struct conf *, const struct conf_pair *, uin
  * placeholder. Passwords are not looked for, because no message quotes them. */
 void conf_conceal(const struct conf *, char *message, size_t size);
 
-/* Notes each key of the file that asks for protection but has no effect because of its name. Returns their number. */
+/* Notes each key that asks for protection but has no effect because of its name. Returns their number. */
 uint32_t conf_misnamed_protection(const struct conf *, enum rk_level, struct conf_notes *);
 #endif

@@ -81,9 +81,9 @@ void conf_folders(struct conf *, struct conf_notes *);
 void conf_find_jaas(struct conf *);
 /* A text that lives as long as the conf: whoever listens holds on to names while they change. */
 const char *conf_keep(struct conf *, struct rk_str);
-/* What conf_protection complains of, a line each; and the first of them that were not there before (null: none). */
-struct rk_str conf_demands(const struct conf *, struct rk_arena *);
-struct rk_str conf_new_demand(struct rk_str before, struct rk_str now);
+/* The first unmet demand for protection that was not there before; null: none. With opens, a listener is about to open.
+ * An older misnamed key then counts too, because it may be meant for that listener. */
+struct rk_str conf_new_demand(const struct conf *before, const struct conf *now, bool opens, struct rk_arena *);
 /* The protocol (enum conf_security) of a listener of this name; -1: the map has none. */
 int conf_protocol(const struct conf *, const char *name);
 

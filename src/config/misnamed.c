@@ -2,8 +2,8 @@
  *
  * An unknown key is normally a warning. It is an error if it is recognizably a key that restricts access (misspelled,
  * in upper case, with a foreign prefix, or for the wrong listener) and the restriction is not in force, but would be
- * with the correct name. Only the file, the environment and the command line are examined, so a stored dynamic config
- * never stops a start. */
+ * with the correct name. A stored dynamic config never stops a start, because it is loaded later. It keeps added
+ * listeners closed instead (conf_new_demand). */
 #include "base/formats/text.h"
 #include "src/config/guard.h"
 #include "src/config/inside.h"
@@ -59,8 +59,9 @@ restriction_like(const char *key)
 {
 	if (strcmp(key, "tls.client.auth") == 0 || strcmp(key, "ssl.client.authentication") == 0)
 		key = client_auth; /* its names in other distributions of Kafka */
-	for (size_t i = 0; i < rk_countof(restrictions); i++)
-		if (rk_text_apart(key, restrictions[i].key) <= TYPOS)
+	for (size_t i = 0; i < rk_countof(restrictions); i++) /* the lengths rule out most keys cheaply */
+		if (strlen(key) <= strlen(restrictions[i].key) + TYPOS && strlen(restrictions[i].key) <= strlen(key) + TYPOS
+		    && rk_text_apart(key, restrictions[i].key) <= TYPOS)
 			return &restrictions[i];
 	return NULL;
 }
@@ -153,10 +154,10 @@ mechanisms_are_chosen(const struct conf *c, const struct intent *in)
 }
 
 static bool
-in_force(const struct conf *c, const struct conf_extra *e, const struct intent *in)
+in_force(const struct conf *c, const struct conf_extra *e, const char *value, const struct intent *in)
 {
 	const struct conf_listener *l = in->listener;
-	const char *key = in->restriction->key, *value = e->slot.file;
+	const char *key = in->restriction->key;
 	bool certificates = key == client_auth && strcasecmp(value, "required") == 0;
 
 	if (certificates && l != NULL)
@@ -213,9 +214,9 @@ conf_misnamed_protection(const struct conf *c, enum rk_level level, struct conf_
 	struct intent in;
 
 	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next) {
-		const char *value = e->slot.file;
-		if (value == NULL || value[0] == '\0' || !read_intent(c, e->name, &in)
-		    || strcasecmp(value, in.restriction->lax) == 0 || for_other_nodes(c, e->name) || in_force(c, e, &in)
+		const char *value = read_intent(c, e->name, &in) ? conf_text(c, e->name) : NULL;
+		if (value == NULL || value[0] == '\0' || strcasecmp(value, in.restriction->lax) == 0
+		    || for_other_nodes(c, e->name) || in_force(c, e, value, &in)
 		    || for_unused_protocol(c, &in) || mechanisms_are_chosen(c, &in))
 			continue;
 		report(e, &in, level, notes);

@@ -296,27 +296,33 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 		conf_remote_check(c, n);
 }
 
-struct rk_str
-conf_demands(const struct conf *c, struct rk_arena *a)
+/* One note for each demand. */
+static struct conf_notes
+notes_of(const struct conf *c, bool misnamed, struct rk_arena *a)
 {
 	struct demands d = {.a = a};
-	struct rk_str all = rk_lit("\n");
+	struct conf_notes n = {.arena = a, .file = ""};
 
-	if (!c->rookery_unprotected)
-		gather(c, &d);
+	gather(c, &d);
 	for (uint32_t i = 0; i < d.count; i++)
-		all = rk_arena_print(a, "%.*s%.*s\n", (int)rk_max(all.len, 0), all.at,
-		    (int)rk_max(d.at[i].says.len, 0), d.at[i].says.at);
-	return all;
+		conf_say(&n, RK_ERROR, NULL, "%.*s", (int)rk_max(d.at[i].says.len, 0), d.at[i].says.at);
+	if (misnamed)
+		(void)conf_misnamed_protection(c, RK_ERROR, &n);
+	return n;
 }
 
 struct rk_str
-conf_new_demand(struct rk_str before, struct rk_str now)
+conf_new_demand(const struct conf *before, const struct conf *now, bool opens, struct rk_arena *a)
 {
-	struct rk_str rest = now, one;
-
-	while (conf_cut(&rest, '\n', &one))
-		if (one.len > 0 && (before.len < 0 || memmem(before.at, (size_t)before.len, one.at, (size_t)one.len) == NULL))
-			return one;
+	if (now->rookery_unprotected)
+		return RK_STR_NULL;
+	struct conf_notes old = notes_of(before, !opens, a), all = notes_of(now, true, a);
+	for (uint32_t i = 0; i < all.count; i++) {
+		uint32_t k = 0;
+		while (k < old.count && !rk_str_eq(old.at[k].text, all.at[i].text))
+			k++;
+		if (k == old.count)
+			return all.at[i].text;
+	}
 	return RK_STR_NULL;
 }

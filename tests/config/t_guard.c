@@ -294,7 +294,6 @@ START_TEST(a_demand_that_is_met_or_is_for_others_does_not)
 
 	for (size_t i = 0; i < rk_countof(cases); i++) {
 		configure(cases[i]);
-		ck_assert_int_eq(store("listener.name.IN.ssl.client.auth", "required"), RK_OK);
 		conf_protection(conf, &notes);
 		ck_assert_msg(notes.errors == 0, "%s", cases[i]);
 	}
@@ -337,6 +336,25 @@ START_TEST(a_change_that_would_close_the_added_listeners_is_refused)
 }
 END_TEST
 
+START_TEST(a_misnamed_key_keeps_an_added_listener_closed)
+{
+	ck_assert(!accepts(ADD ";listener.name.ELSEWHERE.ssl.client.auth=required"));
+	ck_assert(because("write " OWN "ssl.client.auth,"));
+	ck_assert(!accepts("listener.name.EXT.ssl.client.auth=required"));
+	ck_assert(accepts(ADD ";" OWN "ssl.client.auth=required"));
+
+	configure("listener.name.ELSEWHERE.ssl.client.auth=required");
+	ck_assert(!accepts(ADD));
+	ck_assert_uint_eq(opens_after(ADD), 0);
+
+	configure(""); /* this key is also a mistake without the added listener */
+	ck_assert_uint_eq(opens_after("listener.name.elsewere.ssl.client.auth=required"), 0);
+	ck_assert(accepts("log.retention.ms=5") && !accepts(ADD));
+	ck_assert_uint_eq(opens_after(ADD), 0);
+	ck_assert_uint_eq(opens_after("listener.name.elsewere.ssl.client.auth"), 1);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -347,7 +365,8 @@ main(void)
 		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not,
 		a_listener_that_stays_closed_blocks_no_other_change,
 		another_brokers_listeners_are_not_mistaken_for_ours,
-		a_change_that_would_close_the_added_listeners_is_refused };
+		a_change_that_would_close_the_added_listeners_is_refused,
+		a_misnamed_key_keeps_an_added_listener_closed };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);
 }

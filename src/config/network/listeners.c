@@ -116,7 +116,7 @@ compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, str
 		if (!a->over && !is_in_file(c, w->name) && !advertise(c, wanted, added, a))
 			return rk_arena_print(a, "the advertised.listeners of the listener %s must be one NAME://host:port", w->name);
 	}
-	struct rk_str demand = out->adds > 0 ? conf_new_demand(conf_demands(c, a), conf_demands(wanted, a)) : RK_STR_NULL;
+	struct rk_str demand = out->adds > 0 ? conf_new_demand(c, wanted, true, a) : RK_STR_NULL;
 	return a->over ? rk_lit("out of memory") : demand;
 }
 
