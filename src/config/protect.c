@@ -228,6 +228,10 @@ of_listener(const struct conf_listener *l, struct demands *d)
 {
 	static const char *const by[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "GSSAPI", "OAUTHBEARER"};
 
+	if (conf_listener_undercuts_file(d->c, l))
+		add(d, NULL, NULL, "listeners", "listener %s has no authentication, but every broker listener in server.properties "
+		    "requires it: remove it from the dynamic config \"listeners\", require authentication on it, or define it "
+		    "in server.properties", l->name);
 	of_tls(l, d);
 	of_class(l, NULL, "principal.builder.class", "build the principals of", d); /* on PLAINTEXT, too */
 	if (!conf_logs_in(l))

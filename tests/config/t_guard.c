@@ -355,6 +355,22 @@ START_TEST(a_misnamed_key_keeps_an_added_listener_closed)
 }
 END_TEST
 
+START_TEST(a_plaintext_listener_that_left_the_file_stays_closed)
+{
+	static const char stored[] = "listeners=OLD://h:1,IN://h:2,EXT://h:3;"
+	    "listener.security.protocol.map=OLD:PLAINTEXT,IN:SASL_SSL,EXT:SSL,CONTROLLER:PLAINTEXT";
+
+	configure("listeners=IN://h:2\nlistener.security.protocol.map=IN:SASL_SSL,CONTROLLER:PLAINTEXT");
+	ck_assert(!accepts(stored) && because("OLD has no authentication"));
+	ck_assert(opens_after(stored) == 0 && because("OLD has no authentication"));
+	ck_assert(accepts("log.retention.ms=5"));
+	ck_assert(!accepts("listeners=IN://h:2,EXT://h:3") && because("EXT has no authentication"));
+	ck_assert(accepts("listeners=IN://h:2,EXT://h:3;listener.name.ext.ssl.client.auth=required"));
+	ck_assert_uint_eq(opens_after("listeners=IN://h:2,EXT://h:3;listener.name.ext.ssl.client.auth=required"), 1);
+	ck_assert(!accepts("listener.name.ext.ssl.client.auth"));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -366,7 +382,8 @@ main(void)
 		a_listener_that_stays_closed_blocks_no_other_change,
 		another_brokers_listeners_are_not_mistaken_for_ours,
 		a_change_that_would_close_the_added_listeners_is_refused,
-		a_misnamed_key_keeps_an_added_listener_closed };
+		a_misnamed_key_keeps_an_added_listener_closed,
+		a_plaintext_listener_that_left_the_file_stays_closed };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);
 }

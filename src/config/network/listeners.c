@@ -47,6 +47,29 @@ is_permanent(const struct conf *c, const struct conf_listener *l)
 }
 
 static bool
+authenticates(const struct conf *c, const struct conf_listener *l)
+{
+	return conf_logs_in(l) || conf_wants_certificate(c, l);
+}
+
+bool
+conf_listener_undercuts_file(const struct conf *c, const struct conf_listener *l)
+{
+	bool any = false;
+
+	if (l->is_controller || is_in_file(c, l->name) || authenticates(c, l))
+		return false;
+	for (const struct conf_listener *other = c->listener; other < c->listener + c->listener_count; other++) {
+		if (other->is_controller || !is_in_file(c, other->name))
+			continue;
+		if (!authenticates(c, other))
+			return false;
+		any = true;
+	}
+	return any;
+}
+
+static bool
 same_address(const struct conf_listener *a, const struct conf_listener *b)
 {
 	return a->port == b->port && strcmp(a->host, b->host) == 0;

@@ -12,6 +12,9 @@
 
 bool conf_listens(struct rk_str key); /* the key defines listeners */
 bool conf_listener_is_closed(const struct conf_listener *);
+/* Whether this is an added listener without authentication, while all of the file's broker listeners require it. A
+ * stored list repeats the file's listeners, so one that the operator has since removed from the file looks added. */
+bool conf_listener_undercuts_file(const struct conf *, const struct conf_listener *);
 
 struct conf_listener_changes {
 	uint32_t removed; /* a bit for each index */
