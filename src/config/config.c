@@ -344,7 +344,7 @@ conf_each_dynamic_extra(const struct conf *c, bool cluster_wide, conf_pair_fn *v
 {
 	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next) {
 		const char *value = cluster_wide ? e->slot.broker_default : e->slot.broker;
-		if (value != NULL)
+		if (value != NULL || e->unresolved[cluster_wide ? CONF_ALL_BROKERS : CONF_THIS_BROKER])
 			visit(arg, rk_str_of(e->name), rk_str_of(value), 0);
 	}
 }

@@ -427,8 +427,7 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 			*why = rk_lit("it is read from server.properties only; set it there and delete the dynamic config");
 		return value.len >= 0 ? RK_INVALID_CONFIG : RK_OK;
 	}
-	if (!find(c, value, a, &found, why)) {
-		put(c, target, name, RK_STR_NULL, RK_STR_NULL);
+	if (!find(c, value, a, &found, why)) { /* the last value stays, because the file's may be weaker */
 		if (r == NULL)
 			conf_extra_get(c, name, true)->unresolved[target] = true;
 		return RK_INVALID_CONFIG;

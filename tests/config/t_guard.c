@@ -371,6 +371,33 @@ START_TEST(a_plaintext_listener_that_left_the_file_stays_closed)
 }
 END_TEST
 
+START_TEST(a_placeholder_that_loses_its_value_keeps_the_last_one)
+{
+	static const char key[] = "listener.name.ext.ssl.truststore.location";
+
+	ck_assert_int_eq(store(key, "${env:OPEN}"), RK_OK);
+	ck_assert_int_eq(store(key, "${env:MISSING}"), RK_INVALID_CONFIG);
+	ck_assert_pstr_eq(conf_text(conf, key), "hunter2,swordfish");
+}
+END_TEST
+
+static void
+delete_key(void *arg, struct rk_str name, struct rk_str value, uint32_t line)
+{
+	(void)arg;
+	(void)value;
+	(void)line;
+	ck_assert_int_eq(store(name.at, NULL), RK_OK);
+}
+
+START_TEST(a_snapshot_deletes_a_placeholder_without_a_value)
+{
+	ck_assert_uint_eq(opens_after(ADD ";" OWN "ssl.truststore.location=${env:MISSING}"), 0);
+	conf_each_dynamic_extra(conf, false, delete_key, NULL);
+	ck_assert_uint_eq(opens_after(ADD), 1);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -383,7 +410,9 @@ main(void)
 		another_brokers_listeners_are_not_mistaken_for_ours,
 		a_change_that_would_close_the_added_listeners_is_refused,
 		a_misnamed_key_keeps_an_added_listener_closed,
-		a_plaintext_listener_that_left_the_file_stays_closed };
+		a_plaintext_listener_that_left_the_file_stays_closed,
+		a_placeholder_that_loses_its_value_keeps_the_last_one,
+		a_snapshot_deletes_a_placeholder_without_a_value };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);
 }
