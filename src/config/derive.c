@@ -1,6 +1,7 @@
 /* derive.c - what several keys say together: roles, listeners, voters, directories. */
 #include <ctype.h>
 #include "src/config/inside.h"
+#include "src/config/scope.h"
 #include "base/mem.h"
 
 static char *
@@ -149,23 +150,14 @@ secured(struct conf_list names)
 	return false;
 }
 
-static bool
-map_is_default(const struct conf *c)
-{
-	int8_t source;
-
-	(void)conf_effective(c,
-	    conf_index(conf_row_find(CONF_BROKERS, rk_lit("listener.security.protocol.map"))),
-	    &source);
-	return source == CONF_FROM_DEFAULT;
-}
+static const char map_key[] = "listener.security.protocol.map";
 
 /* The protocol of a listener; -1: the map has none. A controller's listener without a row is plain
- * as long as nothing shows that somebody wanted security. */
-int
-conf_protocol(const struct conf *c, const char *name)
+ * as long as nothing shows that somebody wanted security. map NULL: the default. */
+static int
+protocol_in(const struct conf *c, const char *map, const char *name)
 {
-	struct rk_str rest = rk_str_of(c->listener_security_protocol_map), one;
+	struct rk_str rest = rk_str_of(map != NULL ? map : conf_row_find(CONF_BROKERS, rk_str_of(map_key))->def), one;
 
 	while (conf_cut(&rest, ',', &one)) {
 		const char *colon = one.len > 0 ? memrchr(one.at, ':', (size_t)one.len) : NULL;
@@ -176,10 +168,16 @@ conf_protocol(const struct conf *c, const char *name)
 		if (rk_str_is_nocase(key, name))
 			return protocol_of(rk_str_trim(to));
 	}
-	if (map_is_default(c) && name_in(c->controller_listener_names, name)
+	if (map == NULL && name_in(c->controller_listener_names, name)
 	    && !secured(c->controller_listener_names) && !secured(c->listeners))
 		return CONF_PLAINTEXT;
 	return -1;
+}
+
+int
+conf_protocol(const struct conf *c, const char *name)
+{
+	return protocol_in(c, conf_is_set(c, map_key) ? c->listener_security_protocol_map : NULL, name);
 }
 
 bool
@@ -204,7 +202,7 @@ conf_reaches(const struct conf *c, bool controllers, struct conf_listener *l)
 	if (name == NULL)
 		return false;
 	*l = (struct conf_listener){.name = name, .is_controller = controllers}; /* a broker alone listens to no controller */
-	int protocol = conf_protocol(c, name);
+	int protocol = protocol_in(c, conf_file_text(c, map_key), name); /* a dynamic map does not change it */
 	if (protocol >= 0)
 		l->protocol = (enum conf_security)protocol;
 	return protocol >= 0;
@@ -395,21 +393,12 @@ advertise(struct conf *c, struct conf_notes *n)
 }
 
 static bool
-key_is_set(const struct conf *c, const char *name)
-{
-	int8_t source;
-
-	(void)conf_effective(c, conf_index(conf_row_find(CONF_BROKERS, rk_str_of(name))), &source);
-	return source != CONF_FROM_DEFAULT;
-}
-
-static bool
 inter_broker(struct conf *c, struct conf_notes *n)
 {
 	char known[1024];
 	const char *name = c->inter_broker_listener_name;
 
-	if (name != NULL && key_is_set(c, "security.inter.broker.protocol")) {
+	if (name != NULL && conf_is_set(c, "security.inter.broker.protocol")) {
 		conf_say(n, RK_ERROR, NULL,
 		    "Only one of inter.broker.listener.name and security.inter.broker.protocol "
 		    "should be set.");

@@ -398,6 +398,19 @@ START_TEST(a_snapshot_deletes_a_placeholder_without_a_value)
 }
 END_TEST
 
+START_TEST(a_stored_map_does_not_change_the_protocol_for_the_controllers)
+{
+	static const char *const maps[] = { "IN:PLAINTEXT", "IN:PLAINTEXT,CONTROLLER:PLAINTEXT" };
+	struct conf_listener to;
+
+	configure("listeners=IN://h:1\nlistener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:SASL_SSL");
+	for (size_t i = 0; i < rk_countof(maps); i++) {
+		ck_assert_int_eq(store("listener.security.protocol.map", maps[i]), RK_OK);
+		ck_assert(conf_reaches(conf, true, &to) && to.protocol == CONF_SASL_SSL);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -412,7 +425,8 @@ main(void)
 		a_misnamed_key_keeps_an_added_listener_closed,
 		a_plaintext_listener_that_left_the_file_stays_closed,
 		a_placeholder_that_loses_its_value_keeps_the_last_one,
-		a_snapshot_deletes_a_placeholder_without_a_value };
+		a_snapshot_deletes_a_placeholder_without_a_value,
+		a_stored_map_does_not_change_the_protocol_for_the_controllers };
 
 	return claims("guard", all, rk_countof(all), setup, teardown);
 }

@@ -173,9 +173,9 @@ names_of(const struct conf *c, bool advertised, struct rk_arena *a)
 struct rk_str
 conf_listeners_refusal(const struct conf *c, const struct conf *wanted, struct rk_arena *a)
 {
-	struct conf_listener now, then;
+	struct conf_listener now;
 
-	if (conf_reaches(c, true, &now) && !(conf_reaches(wanted, true, &then) && then.protocol == now.protocol))
+	if (conf_reaches(c, true, &now) && conf_protocol(wanted, now.name) != (int)now.protocol)
 		return rk_arena_print(a, "listener.security.protocol.map must keep %s:%s, with which this node connects to the "
 		    "controllers", now.name, conf_security_name(now.protocol));
 	for (const struct conf_listener *l = c->listener; l < c->listener + c->listener_count; l++) {
