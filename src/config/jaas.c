@@ -194,18 +194,8 @@ conf_jaas_module(const struct conf *c, const char *listener, const char *mechani
 
 /* --- a node's file */
 
-static bool
-has_logins(const struct conf *c)
-{
-	struct conf_listener to;
-
-	for (uint32_t i = 0; i < c->listener_count; i++)
-		if (conf_logs_in(&c->listener[i]))
-			return true;
-	return conf_reaches(c, true, &to) && conf_logs_in(&to);
-}
-
-/* Errors are left to conf_jaas_check: formatting a directory needs no JAAS file. */
+/* The file is read even if no listener uses SASL, because one may be added. Errors are left to conf_jaas_check:
+ * formatting a directory needs no JAAS file. */
 void
 conf_find_jaas(struct conf *c)
 {
@@ -213,7 +203,7 @@ conf_find_jaas(struct conf *c)
 	struct rk_arena a;
 
 	rk_arena_init(&a, CONF_JAAS_MEMORY);
-	if (has_logins(c) && conf_jaas_read(c->world, &a, &f) && f.path != NULL) {
+	if (conf_jaas_read(c->world, &a, &f) && f.path != NULL) {
 		struct rk_str index = conf_jaas_index(&f, &a);
 		c->jaas_file = index.len < 0 ? NULL : conf_keep(c, index);
 	}

@@ -625,8 +625,13 @@ START_TEST(logins_may_be_in_the_file_that_the_jvm_was_told_of)
 	with(sasl);
 	ck_assert(c->jaas_file != NULL && strstr(c->jaas_file, "KafkaServer") != NULL);
 	with("");
-	ck_assert_ptr_null(c->jaas_file); /* nobody logs in */
+	ck_assert_ptr_nonnull(c->jaas_file); /* for a SASL listener that is added later */
+	conf_protection(c, &notes); /* its module is not supported, but no listener uses it */
+	ck_assert_uint_eq(count(RK_ERROR) + count(RK_WARN), 0);
 	kafka_opts = "-Djava.security.auth.login.config=/etc/k/none";
+	with("");
+	conf_protection(c, &notes);
+	ck_assert_uint_eq(count(RK_ERROR) + count(RK_WARN), 0);
 	with(sasl);
 	ck_assert_ptr_null(c->jaas_file);
 	kafka_opts = "-Xmx1g";
