@@ -19,9 +19,13 @@ keep(struct conf *c, struct rk_str s, bool upper)
 	return k->text;
 }
 
+/* Kept texts are never freed, and a listener that cannot be opened is tried again and again. */
 const char *
 conf_keep(struct conf *c, struct rk_str s)
 {
+	for (const struct conf_kept *k = c->kept; k != NULL; k = k->next)
+		if (rk_str_is(s, k->text))
+			return k->text;
 	return keep(c, s, false);
 }
 

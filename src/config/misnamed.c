@@ -7,6 +7,7 @@
 #include "base/formats/text.h"
 #include "src/config/guard.h"
 #include "src/config/inside.h"
+#include "src/config/network/listeners.h"
 
 enum { TYPOS = 2, NAME_BYTES = RK_TEXT_NEAR + 1 };
 static const char client_auth[] = "ssl.client.auth", listener_prefix[] = "listener.name.";
@@ -105,12 +106,6 @@ read_intent(const struct conf *c, const char *name, struct intent *to)
 	return false;
 }
 
-static bool
-has_tls(const struct conf_listener *l)
-{
-	return l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL;
-}
-
 /* Whether the key is correctly named for a listener of other nodes, as in a file that all nodes share. */
 static bool
 for_other_nodes(const struct conf *c, const char *name)
@@ -131,7 +126,7 @@ for_unused_protocol(const struct conf *c, const struct intent *in)
 {
 	struct rk_str key = rk_str_of(in->restriction->key);
 	bool tls = conf_begins(key, "ssl."), sasl = conf_begins(key, "sasl.") || rk_str_is(key, "connections.max.reauth.ms");
-	bool (*uses)(const struct conf_listener *) = tls ? has_tls : conf_logs_in;
+	bool (*uses)(const struct conf_listener *) = tls ? conf_listener_has_tls : conf_logs_in;
 	struct conf_listener remote;
 
 	if (in->scope[0] != '\0' || (!tls && !sasl))
@@ -167,7 +162,8 @@ in_force(const struct conf *c, const struct conf_extra *e, const char *value, co
 			char name[NAME_BYTES];
 			l = &c->listener[i];
 			normalize(l->name, name);
-			if (certificates ? has_tls(l) && !conf_wants_certificate(c, l) : rk_text_apart(name, in->scope) <= 1)
+			if (certificates ? conf_listener_has_tls(l) && !conf_wants_certificate(c, l)
+			    : rk_text_apart(name, in->scope) <= 1)
 				return false;
 		}
 		return true;
@@ -190,7 +186,7 @@ report(const struct conf_extra *e, const struct intent *in, enum rk_level level,
 	const char *key = in->restriction->key;
 	char where[512], advice[600];
 
-	if (l != NULL && key == client_auth && !has_tls(l)) {
+	if (l != NULL && key == client_auth && !conf_listener_has_tls(l)) {
 		snprintf(advice, sizeof advice, "listener %s uses %s, which has no certificates; map it to SSL or SASL_SSL "
 		    "in listener.security.protocol.map", l->name, conf_security_name(l->protocol));
 	} else if (l != NULL) {

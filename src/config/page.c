@@ -1,5 +1,6 @@
 /* page.c - the keys of the page to look at: whose clients its visitors are, and where it can be shown. */
 #include "src/config/inside.h"
+#include "src/config/network/listeners.h"
 
 const struct conf_listener *
 conf_page_listener(const struct conf *c)
@@ -50,7 +51,7 @@ conf_page_rules(const struct conf *c, struct conf_notes *n)
 	} else if ((other = stricter(c, l)) != NULL) {
 		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s would open the web console without authentication, "
 		    "although listener %s requires it; set rookery.page.listener=%s", name, other->name, other->name);
-	} else if (https && l->protocol != CONF_SSL && l->protocol != CONF_SASL_SSL) {
+	} else if (https && !conf_listener_has_tls(l)) {
 		conf_say(n, RK_ERROR, NULL, "rookery.page.https uses the certificate of listener %s, which has no TLS; set "
 		    "rookery.page.listener to an SSL or SASL_SSL listener, or use rookery.http.listeners", name);
 	} else if (!https && (c->rookery_http_listeners.count == 0 || conf_wants_certificate(c, l))) {

@@ -111,7 +111,7 @@ of_class(const struct conf_listener *l, const char *mechanism, const char *key, 
 static void
 of_tls(const struct conf_listener *l, struct demands *d)
 {
-	if (l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL)
+	if (conf_listener_has_tls(l))
 		of_class(l, NULL, "ssl.engine.factory.class", "provide TLS for", d);
 }
 

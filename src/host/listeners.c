@@ -7,12 +7,6 @@
 
 enum { MEMORY = 4 << 20, DRAIN_MS = 100, RETRY_MS = 60000 };
 
-static bool
-is_tls(const struct conf_listener *l)
-{
-	return l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL;
-}
-
 static struct host_listen
 address_of(const struct conf *c, const struct conf_listener *l)
 {
@@ -28,7 +22,7 @@ could_open(const struct conf *c, const struct conf_listener *l, char why[HOST_LI
 	struct host_secure *trial = rk_new(struct host_secure);
 	struct host_listen at = address_of(c, l);
 	struct host_sockets sockets = { 0 };
-	bool good = (!is_tls(l) || host_secure_add(trial, c, l, false, why, HOST_LISTENER_WHY) != NULL)
+	bool good = (!conf_listener_has_tls(l) || host_secure_add(trial, c, l, false, why, HOST_LISTENER_WHY) != NULL)
 	    && host_try_bind(&at, 0, &sockets, why, HOST_LISTENER_WHY);
 
 	host_unbind(&sockets);
@@ -59,7 +53,8 @@ set_up(struct host_world *w, uint32_t index, char why[HOST_LISTENER_WHY])
 	const struct conf_listener *l = &c->listener[index];
 	struct host_listen at = address_of(c, l);
 
-	if (is_tls(l) && (at.line = host_secure_add(w->opt.secure, c, l, true, why, HOST_LISTENER_WHY)) == NULL)
+	if (conf_listener_has_tls(l)
+	    && (at.line = host_secure_add(w->opt.secure, c, l, true, why, HOST_LISTENER_WHY)) == NULL)
 		return false;
 	return node_listener_open(w->node, index, why, HOST_LISTENER_WHY) && host_listen_add(w, &at, why, HOST_LISTENER_WHY);
 }

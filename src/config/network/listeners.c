@@ -211,23 +211,16 @@ conf_listener_index(const struct conf *c, const char *name)
 	return c->listener_count < CONF_LISTENERS ? (int32_t)c->listener_count : other;
 }
 
-/* A listener that cannot be opened is tried again and again, and kept texts are never freed. */
-static const char *
-keep(struct conf *c, const char *text, const char *kept)
-{
-	return text == NULL ? NULL : kept != NULL && strcmp(text, kept) == 0 ? kept : conf_keep(c, rk_str_of(text));
-}
-
 void
 conf_listener_open(struct conf *c, uint32_t index, const struct conf_listener *l)
 {
-	struct conf_listener *to = &c->listener[index], old = *to;
+	struct conf_listener *to = &c->listener[index];
 
 	rk_assert(index <= c->listener_count && index < CONF_LISTENERS);
 	*to = *l;
-	to->name = keep(c, l->name, old.name);
-	to->host = keep(c, l->host, old.host);
-	to->advertised_host = keep(c, l->advertised_host, to->host);
+	to->name = conf_keep(c, rk_str_of(l->name));
+	to->host = conf_keep(c, rk_str_of(l->host));
+	to->advertised_host = l->advertised_host == NULL ? NULL : conf_keep(c, rk_str_of(l->advertised_host));
 	c->listener_count += index == c->listener_count;
 	c->changes++;
 }

@@ -10,6 +10,12 @@
 #define CONF_LISTENERS_H
 #include "src/config/config.h"
 
+static inline bool
+conf_listener_has_tls(const struct conf_listener *l)
+{
+	return l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL;
+}
+
 bool conf_listens(struct rk_str key); /* the key defines listeners */
 bool conf_listener_is_closed(const struct conf_listener *);
 /* Whether this is an added listener without authentication, while all of the file's broker listeners require it. A

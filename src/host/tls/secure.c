@@ -175,12 +175,6 @@ add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, 
 	return true;
 }
 
-static bool
-is_tls(const struct conf_listener *l)
-{
-	return l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL;
-}
-
 /* At the start there is nothing to fall back on, so a flaw is only a warning. As in Kafka, the exception is a broker
  * that could not connect to itself, because a cluster whose brokers refuse each other is noticed late. */
 static bool
@@ -216,14 +210,14 @@ add_all(struct host_settings *s, const struct conf *c, struct report *out)
 
 	s->options.secure = all;
 	for (uint32_t i = 0; i < c->listener_count; i++) {
-		if (!is_tls(&c->listener[i]))
+		if (!conf_listener_has_tls(&c->listener[i]))
 			continue;
 		if (!add(all, c, &c->listener[i], false, out))
 			return false;
 		s->listen[i].line = &all->at[all->count - 1].tls->line;
 	}
 	for (int to = RK_TO_BROKER; to <= RK_TO_CONTROLLER; to++) {
-		if (!conf_reaches(c, to == RK_TO_CONTROLLER, &l) || !is_tls(&l))
+		if (!conf_reaches(c, to == RK_TO_CONTROLLER, &l) || !conf_listener_has_tls(&l))
 			continue;
 		l.is_controller = to == RK_TO_CONTROLLER;
 		if (!add(all, c, &l, true, out))
