@@ -268,6 +268,10 @@ def test_unconfirmed_configs(east, west, check):
 def test_failover_with_outdated_configs(east, west, check, source):
     def expired(topic):
         return west.c.end(topic, at=EARLIEST) > 0
+    if source == "refusing":
+        assert east.term() == [0]
+        east[1].configure("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+        restart(east)
     succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", "mirror.metadata.refresh.interval.ms=3600000"))
     create(east, "a", {"retention.ms": str(DAY_MS)}, 0), create(east, "same", {"retention.ms": str(DAY_MS)}, 0)
     start(east, west, ["a", "same"])
@@ -277,11 +281,11 @@ def test_failover_with_outdated_configs(east, west, check, source):
         configure(east, "a", "retention.ms=-1")
     else:
         configure(east, "a", "retention.ms=-1")  # just after the last sync
+        if source == "refusing":  # before the restart, after which the mirror syncs at once
+            succeeds(east.run("acls", "--add", "--allow-principal", "User:other", "--topic", "a"))
         assert east.term() == [0]
     if source == "refusing":
-        east[1].configure("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
         restart(east)
-        succeeds(east.run("acls", "--add", "--allow-principal", "User:other", "--topic", "a"))
         assert until(lambda: west.mirrors("--describe").has(0, "not_authorized"), 30)
     elif source == "lost before a restart":
         assert west.term() == [0]

@@ -47,7 +47,7 @@ LINES = {
     "cluster balance --sample 0 --dry-run": "",
     "cluster drain 3 --sample 0 --dry-run": "",
     "cluster doctor --sample 0 --only quorum,brokers,replicas,certificates": "",
-    "cluster support-bundle --output bundle.tar.gz": "Wrote bundle.tar.gz",
+    "cluster support-bundle": "Wrote rookery-support-",
     "cluster-mirrors --list": "",
     "top --once --interval 1": "BROKER",
     "producer-perf-test --topic t --num-records 5 --record-size 10 --throughput -1": "5 records sent",

@@ -50,9 +50,11 @@ def keys():
 
 
 def put(objects):
+    """As in any store, a reader sees no partial object."""
     for path, data in objects.items():
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(data)
+        Path("upload").write_bytes(data)
+        Path("upload").replace(path)
 
 
 def flip(data):
@@ -62,9 +64,9 @@ def flip(data):
 @contextmanager
 def changed(path, change):
     data = path.read_bytes()
-    path.write_bytes(change(data)) if change else path.unlink()
+    put({path: change(data)}) if change else path.unlink()
     yield
-    path.write_bytes(data)
+    put({path: data})
 
 
 def damage(check, site):
@@ -95,6 +97,7 @@ def test_check(check):
     site.leader("t").delete_records("t", {0: 15})
     site.leader("t").delete_topic("gone")
     assert until(lambda: not keys() & orphans.keys(), 30)
+    assert until(lambda: site[1].words().count("gone-0: deleting rookery/") == 2), "the broker sweeps a deleted topic twice"
     orphans |= {home("t") / f"0/{i:020}-{OTHER_ID}.log": b"partial" for i in range(100, 1200)}  # two pages of a listing
     old_id = segment("t", 10, "log").stem[-22:]
     unrecorded = {Path(str(p).replace(old_id, OTHER_ID)): p.read_bytes().replace(old_id.encode(), OTHER_ID.encode())
@@ -157,9 +160,12 @@ def damaged_restore(check, site):
     says(check, "losses can be accepted", tool(site, "--restore", "--accept-loss", "--topics", "holed,tail"), 0, "restored: 2")
     check.equal("the log then ends at the last intact segment", site.read("tail"), records(0, 30))
     says(check, "a check finds the gap", tool(site, "--check", "--topics", "holed"), 1, "gap +holed-0, offsets 10 to 19", "delete-records")
-    hole.write_bytes(saved)
+    put({hole: saved})
     got = tool(site, "--check", "--topics", "holed")
-    says(check, "a gap that the store can fill is not given up", got, 1, "gap +holed-0.*do not move the log start")
+    if got.returncode == 0:
+        check.equal("the broker has filled the gap meanwhile", site.read("holed"), records(0, 40))
+    else:
+        says(check, "a gap that the store can fill is not given up", got, 1, "gap +holed-0.*do not move the log start")
     check.equal("no line advises that", "delete-records" in got.stdout, False)
     hole.unlink()
     says(check, "a check of no topic is no success", tool(site, "--check", "--topics", "hoeld"), 1, "no tiered topic matches")
