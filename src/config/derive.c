@@ -141,16 +141,15 @@ family(const char *host)
 /* ---- the map from listeners to protocols
  * ----------------------------------------------------------- */
 
+/* Whether that list of the file names a listener after a secure protocol. */
 static bool
-secured(struct conf_list names)
+secured(const struct conf *c, const char *key)
 {
-	for (uint32_t i = 0; i < names.count; i++) {
-		const char *end = strstr(names.at[i], "://");
-		struct rk_str n = {names.at[i],
-		    (int32_t)(end != NULL ? (size_t)(end - names.at[i]) : strlen(names.at[i]))};
-		if (protocol_of(n) > CONF_PLAINTEXT)
+	struct rk_str rest = rk_str_of(conf_file_text(c, key)), entry, name;
+
+	while (conf_cut(&rest, ',', &entry))
+		if (conf_cut(&entry, ':', &name) && protocol_of(name) > CONF_PLAINTEXT)
 			return true;
-	}
 	return false;
 }
 
@@ -173,7 +172,7 @@ protocol_in(const struct conf *c, const char *map, const char *name)
 			return protocol_of(rk_str_trim(to));
 	}
 	if (map == NULL && name_in(c->controller_listener_names, name)
-	    && !secured(c->controller_listener_names) && !secured(c->listeners))
+	    && !secured(c, "controller.listener.names") && !secured(c, "listeners"))
 		return CONF_PLAINTEXT;
 	return -1;
 }
@@ -182,6 +181,12 @@ int
 conf_protocol(const struct conf *c, const char *name)
 {
 	return protocol_in(c, conf_is_set(c, map_key) ? c->listener_security_protocol_map : NULL, name);
+}
+
+int
+conf_file_protocol(const struct conf *c, const char *name)
+{
+	return protocol_in(c, conf_file_text(c, map_key), name);
 }
 
 bool
@@ -206,7 +211,7 @@ conf_reaches(const struct conf *c, bool controllers, struct conf_listener *l)
 	if (name == NULL)
 		return false;
 	*l = (struct conf_listener){.name = name, .is_controller = controllers}; /* a broker alone listens to no controller */
-	int protocol = protocol_in(c, conf_file_text(c, map_key), name); /* a dynamic map does not change it */
+	int protocol = conf_file_protocol(c, name); /* a dynamic map does not change it */
 	if (protocol >= 0)
 		l->protocol = (enum conf_security)protocol;
 	return protocol >= 0;

@@ -86,6 +86,7 @@ const char *conf_keep(struct conf *, struct rk_str);
 struct rk_str conf_new_demand(const struct conf *before, const struct conf *now, bool opens, struct rk_arena *);
 /* The protocol (enum conf_security) of a listener of this name; -1: the map has none. */
 int conf_protocol(const struct conf *, const char *name);
+int conf_file_protocol(const struct conf *, const char *name); /* whatever a dynamic map says */
 
 /* NAME://host:port. host points into the text. */
 bool conf_parse_endpoint(const char *text, struct rk_str *host, int32_t *port);

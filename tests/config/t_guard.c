@@ -323,6 +323,8 @@ START_TEST(another_brokers_listeners_are_not_mistaken_for_ours)
 	(void)opens_after("listener.name.sasl_ssl.principal.builder.class=org.apache.kafka.DefaultKafkaPrincipalBuilder");
 	for (size_t i = 0; i < rk_countof(changes); i++)
 		ck_assert_int_eq(conf_dynamic_check_foreign(conf, CONF_THIS_BROKER, p, pairs_of(changes[i], p), &arena, &why), RK_OK);
+	uint32_t count = pairs_of("listener.name.ext.principal.builder.class=x.Y", p); /* this node has EXT too */
+	ck_assert_int_ne(conf_dynamic_check_foreign(conf, CONF_THIS_BROKER, p, count, &arena, &why), RK_OK);
 }
 END_TEST
 
@@ -342,6 +344,7 @@ START_TEST(a_misnamed_key_keeps_an_added_listener_closed)
 	ck_assert(because("write " OWN "ssl.client.auth,"));
 	ck_assert(!accepts("listener.name.EXT.ssl.client.auth=required"));
 	ck_assert(accepts(ADD ";" OWN "ssl.client.auth=required"));
+	ck_assert(accepts(ADD ";" OWN "advertised.listeners=ELSEWHERE://${env:OPEN}:9095"));
 
 	configure("listener.name.ELSEWHERE.ssl.client.auth=required");
 	ck_assert(!accepts(ADD));
@@ -368,6 +371,9 @@ START_TEST(a_plaintext_listener_that_left_the_file_stays_closed)
 	ck_assert(accepts("listeners=IN://h:2,EXT://h:3;listener.name.ext.ssl.client.auth=required"));
 	ck_assert_uint_eq(opens_after("listeners=IN://h:2,EXT://h:3;listener.name.ext.ssl.client.auth=required"), 1);
 	ck_assert(!accepts("listener.name.ext.ssl.client.auth"));
+	/* This map is from before the file secured IN. */
+	ck_assert_uint_eq(opens_after("listener.security.protocol.map=IN:PLAINTEXT,EXT:PLAINTEXT,CONTROLLER:PLAINTEXT"), 0);
+	ck_assert(because("IN the protocol that it has in server.properties"));
 }
 END_TEST
 

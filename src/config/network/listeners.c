@@ -84,7 +84,8 @@ advertise(const struct conf *c, const struct conf *wanted, struct conf_listener 
 	struct rk_str host = rk_str_of(l->host);
 
 	l->advertised_port = l->port;
-	if (own != NULL && !conf_parse_endpoint(own, &host, &l->advertised_port))
+	/* A request's placeholder is resolved later. */
+	if (own != NULL && !conf_has_placeholder(rk_str_of(own)) && !conf_parse_endpoint(own, &host, &l->advertised_port))
 		return false;
 	l->advertised_host = rk_arena_str(a, host).at;
 	for (uint32_t i = 0; i < c->listener_count && l->advertised_host != NULL
@@ -122,6 +123,9 @@ compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, str
 		staying += !conf_listener_is_closed(&c->listener[i]) && (out->removed >> i & 1) == 0;
 	for (const struct conf_listener *w = wanted->listener; w < wanted->listener + wanted->listener_count; w++) {
 		const struct conf_listener *l = find_open(c, w->name);
+		if (is_in_file(c, w->name) && (int)w->protocol != conf_file_protocol(c, w->name))
+			return rk_arena_print(a, "the dynamic listener.security.protocol.map must give the listener %s the protocol "
+			    "that it has in server.properties", w->name);
 		if (l != NULL && (out->removed >> (l - c->listener) & 1) == 0)
 			continue;
 		if (w->is_controller || w->port < 1 || w->port > UINT16_MAX)
