@@ -68,10 +68,8 @@ st_folder_topic_id(struct st_dir *d, const char *folder, struct rk_uuid *id)
 	const char *at = err == RK_OK ? strstr(text.at, key) : NULL;
 	if (at != NULL)
 		at += sizeof key - 1;
-	if (err == RK_OK && (at == NULL || !rk_uuid_parse((struct rk_str){at, (int32_t)strcspn(at, " \r\n")}, id))) {
+	if (err == RK_OK && (at == NULL || !rk_uuid_parse((struct rk_str){at, (int32_t)strcspn(at, " \r\n")}, id)))
 		*id = (struct rk_uuid){{0}};
-		rk_say(RK_WARN, "%s has no valid topic ID.", path);
-	}
 	rk_arena_free(&a);
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }

@@ -79,6 +79,17 @@ explains_strays(const struct cl_plan *p)
 	    || p->caching || p->jbod;
 }
 
+/* A power cut just after a folder's creation can tear its ID, and nothing shows then whose records it has. */
+static bool
+has_topic_id(const struct cl_node *n, const char *segment)
+{
+	char folder[PATH_MAX];
+	struct rk_uuid id;
+
+	snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(segment, '/') - segment), segment);
+	return st_folder_topic_id(n->node->core->dir[0], folder, &id) != RK_OK || !rk_uuid_zero(id);
+}
+
 static void
 look_at(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 {
@@ -95,7 +106,8 @@ look_at(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 			int n = snprintf(folder, sizeof folder, "/%s-%d", t->name, p->index);
 			const char *at = strstr(path, folder);
 			if (at != NULL && (at[n] == '/' ? replica_on(s->node, p) == NULL
-			    : at[n] == '.' && strstr(at, "-stray/") != NULL && !explains_strays(&cl->plan) && begins_committed(p, inode)))
+			    : at[n] == '.' && strstr(at, "-stray/") != NULL && !explains_strays(&cl->plan) && begins_committed(p, inode)
+				&& has_topic_id(s->node, path)))
 				s->left = path;
 		}
 }
