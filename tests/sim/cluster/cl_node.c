@@ -7,6 +7,7 @@
 #include "storage/log/log_in.h"
 #include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/cluster/cl_corrupt.h"
+#include "tests/sim/moves/cl_departed.h"
 #include "tests/sim/moves/cl_moves.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_racks.h"
@@ -442,6 +443,8 @@ off(struct cl_node *n, bool power)
 	if (n->state != CL_DOWN) {
 		cl_note_applied(n);
 		n->doubted |= cl_node_lacks_pledge(n);
+		if (power)
+			cl_departed_on_power_cut(n);
 		sim_world_crash(&n->w, power);
 		cl_running = n;
 		node_free(n->node);

@@ -79,15 +79,17 @@ explains_strays(const struct cl_plan *p)
 	    || p->caching || p->jbod;
 }
 
-/* A power cut just after a folder's creation can tear its ID, and nothing shows then whose records it has. */
-static bool
-has_topic_id(const struct cl_node *n, const char *segment)
+void
+cl_departed_on_power_cut(struct cl_node *n)
 {
-	char folder[PATH_MAX];
-	struct rk_uuid id;
-
-	snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(segment, '/') - segment), segment);
-	return st_folder_topic_id(n->node->core->dir[0], folder, &id) != RK_OK || !rk_uuid_zero(id);
+	if (!n->broker || !n->node->logs_loaded)
+		return;
+	for (struct cl_topic *t = n->cl->topic; t < n->cl->topic + n->cl->plan.topics; t++)
+		for (struct cl_part *p = t->part; p < t->part + t->parts; p++) {
+			const struct core_partition *r = replica_on(n, p);
+			if (r != NULL && r->log != NULL && st_log_stable(r->log) <= st_log_local_start(r->log))
+				p->unlisted_on |= 1u << (n->id - 1);
+		}
 }
 
 static void
@@ -107,7 +109,7 @@ look_at(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 			const char *at = strstr(path, folder);
 			if (at != NULL && (at[n] == '/' ? replica_on(s->node, p) == NULL
 			    : at[n] == '.' && strstr(at, "-stray/") != NULL && !explains_strays(&cl->plan) && begins_committed(p, inode)
-				&& has_topic_id(s->node, path)))
+				&& (p->unlisted_on >> (s->node->id - 1) & 1) == 0))
 				s->left = path;
 		}
 }
