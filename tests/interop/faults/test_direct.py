@@ -214,7 +214,7 @@ def test_quiet_partitions(new_case, threads):
     for n, how in enumerate(("kill -9", "a power cut")):
         load = case.load((301, 2003), in_flight=1, pause=0.005, consume=True)
         with busy_directory(lambda _: connect(), f"ballast-{n}"):
-            assert until(lambda: metric(HTTP, "rookery_host_buffered_written_bytes_total") > 2 * MIB, 60), "no worker writes"
+            assert until(lambda: metric(HTTP, "rookery_host_buffered_written_bytes_total") > 2 * MIB), "no worker writes"
         case.check("none is written directly", direct_bytes(HTTP) == 0 and not load.errors(), load.errors())
         case.crash(how, load)
     case.intact("after kill -9 and a power cut")

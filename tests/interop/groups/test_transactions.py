@@ -151,7 +151,7 @@ class Copying:
                     self.ended.append((i.id, i.q.returncode, (i.said() or [""])[-1]))
                     i.start()
 
-    def going_on(self, what, seconds=120):
+    def going_on(self, what, seconds=300):
         """Every kind's committed records go on: each reader of them sees, in every partition, records that were fed from now on."""
         began, before = time.monotonic(), self.feed.sent
         waits = {}

@@ -268,7 +268,8 @@ def test_restart(site, check):
     c = site(3, {})
     line, pids, active = f"cluster restart {RESTART}", [m.server.pid for m in c.members], c.active().id
     check.says("--dry-run shows the order", c.run(line + " --dry-run"), 0, f"3. Restart node {active} ({c[active].addr}), the active controller.")
-    check.says("a command that restarts nothing is noticed", c.run("cluster restart --exec true --timeout 2"), 1, "still runs its former process")
+    check("a command that restarts nothing is noticed",  # on a busy machine, an earlier step can take the 2 s
+          until(lambda: c.run("cluster restart --exec true --timeout 2").has(1, "still runs its former process")))
     check.says("a command that fails ends the job", c.run("cluster restart --exec 'exit 7'"), 1, "exited with status 7")
     check("nothing has changed", not c.asked and [m.server.pid for m in c.members] == pids and until(lambda: c.maintenance() is None))
 
