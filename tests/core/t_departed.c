@@ -370,9 +370,15 @@ END_TEST
 
 START_TEST(not_even_to_its_last_follower_in_step)
 {
+	struct kp_partition_change_record r;
+
 	leader_finds_damage();
-	partition_is(1, 0, 1, only_1, 1, false);
-	replicas_are(1, 0, only_1, 1);
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = part("t", 0)->topic->id;
+	r.partition_id = 0;
+	r.isr.at = r.replicas.at = (int32_t[]){ 1 };
+	r.isr.len = r.replicas.len = 1;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
 	run();
 	assert_kept();
 }

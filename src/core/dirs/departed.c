@@ -468,7 +468,7 @@ core_departed_response(struct core *c, const struct kp_offset_for_leader_epoch_r
 /* --- replicas that leave and return */
 
 /* A served fetch shows that the log is a prefix of the leader's. A leader knows the same of its followers. But a
- * follower does not know whether the leader's copy is intact, which matters if that is the only one. */
+ * follower does not know whether the leader's copy is intact, which matters if it was the only other one in sync. */
 bool
 core_departed_in_step(const struct core_partition *p, const struct kp_partition_record *r)
 {
@@ -480,7 +480,8 @@ core_departed_in_step(const struct core_partition *p, const struct kp_partition_
 		return false;
 	if (p->leads)
 		return p->set != NULL && p->log != NULL && core_electable_end(p) >= rk_max(p->high, p->opened_end);
-	return p->follow != NULL && p->follow->status.start_epoch == p->leader_epoch && r->replicas.len > 1;
+	return p->follow != NULL && p->follow->status.start_epoch == p->leader_epoch
+	    && (r->isr.len >= 2 || !p->follow->electable);
 }
 
 void
