@@ -291,15 +291,17 @@ as_stored(const struct conf *c, struct rk_arena *a)
 	return copy;
 }
 
-/* Another node's deletions have no meaning in this node's configuration, nor have listeners that this node lacks. */
+/* Another node's deletions have no meaning in this node's configuration, nor have listeners that this node lacks,
+ * or that the request may define anew. */
 static bool
-can_try_for_others(const struct conf *c, struct conf_pair p, struct rk_arena *a)
+can_try_for_others(const struct conf *c, struct conf_pair p, bool redefines, struct rk_arena *a)
 {
 	bool known = !conf_listens(p.name) && !conf_begins(p.name, "listener.name.");
 
-	for (uint32_t i = 0; i < c->listener_count && !known; i++) {
+	for (uint32_t i = 0; i < c->listener_count && !known && !redefines; i++) {
 		struct rk_str prefix = rk_arena_print(a, "listener.name.%s.", c->listener[i].name);
-		known = prefix.len > 0 && p.name.len > prefix.len && strncasecmp(p.name.at, prefix.at, (size_t)prefix.len) == 0;
+		known = !conf_listener_is_closed(&c->listener[i]) && prefix.len > 0 && p.name.len > prefix.len
+		    && strncasecmp(p.name.at, prefix.at, (size_t)prefix.len) == 0;
 	}
 	return known && p.value.len >= 0;
 }
@@ -315,7 +317,7 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 	bool listeners = !foreign && changes_listeners(p, n);
 	struct conf *stored = as_stored(c, a), *tried = conf_clone(listeners ? c : stored);
 	for (uint32_t i = 0; i < n; i++)
-		if (!foreign || can_try_for_others(c, p[i], a))
+		if (!foreign || can_try_for_others(c, p[i], changes_listeners(p, n), a))
 			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
 	conf_derive(tried, &notes);
 	if (notes.errors == 0) {

@@ -316,7 +316,7 @@ END_TEST
 START_TEST(another_brokers_listeners_are_not_mistaken_for_ours)
 {
 	static const char *const changes[] = { "listener.name.sasl_ssl.principal.builder.class",
-		"listener.name.new.ssl.client.auth=required" };
+		"listener.name.new.ssl.client.auth=required", "listeners=IN://h:1;listener.name.in.ssl.client.auth=required" };
 	struct conf_pair p[8];
 
 	configure("listener.name.sasl_ssl.principal.builder.class=x.Y");
@@ -374,6 +374,7 @@ START_TEST(a_plaintext_listener_that_left_the_file_stays_closed)
 	/* This map is from before the file secured IN. */
 	ck_assert_uint_eq(opens_after("listener.security.protocol.map=IN:PLAINTEXT,EXT:PLAINTEXT,CONTROLLER:PLAINTEXT"), 0);
 	ck_assert(because("IN the protocol that it has in server.properties"));
+	ck_assert(opens_after("listeners;listener.name.ext.ssl.client.auth") == 0 && why.len < 0);
 }
 END_TEST
 

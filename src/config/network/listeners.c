@@ -123,9 +123,6 @@ compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, str
 		staying += !conf_listener_is_closed(&c->listener[i]) && (out->removed >> i & 1) == 0;
 	for (const struct conf_listener *w = wanted->listener; w < wanted->listener + wanted->listener_count; w++) {
 		const struct conf_listener *l = find_open(c, w->name);
-		if (is_in_file(c, w->name) && (int)w->protocol != conf_file_protocol(c, w->name))
-			return rk_arena_print(a, "the dynamic listener.security.protocol.map must give the listener %s the protocol "
-			    "that it has in server.properties", w->name);
 		if (l != NULL && (out->removed >> (l - c->listener) & 1) == 0)
 			continue;
 		if (w->is_controller || w->port < 1 || w->port > UINT16_MAX)
@@ -143,6 +140,10 @@ compare(const struct conf *c, const struct conf *wanted, struct rk_arena *a, str
 		if (!a->over && !is_in_file(c, w->name) && !advertise(c, wanted, added, a))
 			return rk_arena_print(a, "the advertised.listeners of the listener %s must be one NAME://host:port", w->name);
 	}
+	for (const struct conf_listener *w = wanted->listener; w < wanted->listener + wanted->listener_count; w++)
+		if (out->adds > 0 && is_in_file(c, w->name) && (int)w->protocol != conf_file_protocol(c, w->name))
+			return rk_arena_print(a, "the dynamic listener.security.protocol.map must give the listener %s the protocol "
+			    "that it has in server.properties", w->name);
 	struct rk_str demand = out->adds > 0 ? conf_new_demand(c, wanted, true, a) : RK_STR_NULL;
 	return a->over ? rk_lit("out of memory") : demand;
 }
