@@ -443,8 +443,7 @@ off(struct cl_node *n, bool power)
 	if (n->state != CL_DOWN) {
 		cl_note_applied(n);
 		n->doubted |= cl_node_lacks_pledge(n);
-		if (power)
-			cl_departed_on_power_cut(n);
+		cl_departed_on_crash(n);
 		sim_world_crash(&n->w, power);
 		cl_running = n;
 		node_free(n->node);

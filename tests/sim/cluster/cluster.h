@@ -159,7 +159,7 @@ struct cl_reign { /* who was seen leading: one leader an epoch */
 };
 struct cl_part {
 	uint32_t damaged_on; /* one bit for each node index that has had a damaged batch of it */
-	uint32_t unlisted_on; /* the same for cl_departed_on_power_cut */
+	uint32_t unlisted_on; /* the same for cl_departed_on_crash */
 	struct cl *cl;
 	struct cl_topic *topic;
 	int32_t index;

@@ -80,7 +80,7 @@ explains_strays(const struct cl_plan *p)
 }
 
 void
-cl_departed_on_power_cut(struct cl_node *n)
+cl_departed_on_crash(struct cl_node *n)
 {
 	if (!n->broker || !n->node->logs_loaded)
 		return;

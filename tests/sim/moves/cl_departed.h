@@ -8,5 +8,5 @@
 /* False: a broker has the folder of a partition that is not assigned to it, or a stray that no fault explains. */
 bool cl_departed_gone(struct cl *, char why[256]);
 /* Before the node stops. The manifest may never list a replica that has no durable record yet, so it may be a stray. */
-void cl_departed_on_power_cut(struct cl_node *);
+void cl_departed_on_crash(struct cl_node *);
 #endif

@@ -198,7 +198,7 @@ unregister(void *arg, bool lost)
 
 	if (lost || mv.lost == NULL || cl->failure[0] != 0)
 		return;
-	struct kp_unregister_broker_req q = { .broker_id = mv.lost->id };
+	struct kp_unregister_broker_req q = { .broker_id = mv.unregistered = mv.lost->id };
 	cl_tell(cl, "the operator unregisters broker %d", q.broker_id);
 	cl_ask(&cl->admin, cl_some_broker(cl), KP_UNREGISTER_BROKER, 0, &q, SECOND, ignore_response, NULL);
 	cl_after(cl, 3 * SECOND, unregister, cl);

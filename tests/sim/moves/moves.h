@@ -14,6 +14,7 @@ struct mv_volume { /* the disk of a log directory */
 
 extern struct mv {
 	struct cl *cl;
+	int32_t unregistered; /* the broker that the operator has unregistered; 0: none */
 	const char *settings[4];
 	int32_t delay_ms, racks;
 	bool balances, heavy; /* heavy: replicas look large enough for their bytes to count */

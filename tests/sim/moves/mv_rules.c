@@ -171,6 +171,17 @@ __wrap_meta_plan_own_move(struct meta_plan *p, struct meta_candidates **brokers,
 
 /* --- every change of a partition that an own move concerns, in any mode */
 
+/* Before the move. The metadata has a broker's rack only in its registration. */
+static int32_t
+known_racks(const struct kp_partition_record *r)
+{
+	int32_t without[CL_NODES + 1] = { mv.unregistered };
+
+	for (int32_t i = 0; i < r->adding_replicas.len; i++)
+		without[1 + i] = r->adding_replicas.at[i];
+	return racks_of(r, without, 1 + r->adding_replicas.len, NULL);
+}
+
 enum meta_outcome __real_meta_decide_change(const struct meta_election_rules *, const struct kp_partition_record *,
     const struct meta_change *, struct rk_arena *, struct kp_partition_record *);
 enum meta_outcome __wrap_meta_decide_change(const struct meta_election_rules *, const struct kp_partition_record *,
@@ -196,8 +207,7 @@ __wrap_meta_decide_change(const struct meta_election_rules *rules, const struct 
 		unmoved = (int32_t)rk_max(unmoved, rk_min(isr.len, mv_staying(old)));
 	if (mv_staying(now) != mv_staying(old))
 		cl_fail(cl_running->cl, "partition %d: a move changes the replication factor", old->partition_id);
-	if (racks_of(now, now->removing_replicas.at, now->removing_replicas.len, NULL)
-	    < racks_of(old, old->adding_replicas.at, old->adding_replicas.len, NULL))
+	if (racks_of(now, now->removing_replicas.at, now->removing_replicas.len, NULL) < known_racks(old))
 		cl_fail(cl_running->cl, "partition %d: a move leaves it in fewer racks", old->partition_id);
 	if (old->leader >= 0 && (how->gone < 0 || now->leader >= 0) && !how->deposes && now->isr.len < unmoved)
 		cl_fail(cl_running->cl, "partition %d: a move leaves %d in-sync copies of %d", old->partition_id, now->isr.len,
