@@ -314,10 +314,10 @@ check_change(const struct conf *c, bool foreign, enum conf_target target, const 
 
 	if (!conf_dynamic_well_formed(c, target, p, n, a, why))
 		return RK_INVALID_REQUEST;
-	bool listeners = !foreign && changes_listeners(p, n);
+	bool redefines = changes_listeners(p, n), listeners = !foreign && redefines;
 	struct conf *stored = as_stored(c, a), *tried = conf_clone(listeners ? c : stored);
 	for (uint32_t i = 0; i < n; i++)
-		if (!foreign || can_try_for_others(c, p[i], changes_listeners(p, n), a))
+		if (!foreign || can_try_for_others(c, p[i], redefines, a))
 			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
 	conf_derive(tried, &notes);
 	if (notes.errors == 0) {
