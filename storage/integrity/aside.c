@@ -112,8 +112,9 @@ st_aside_keep_folder(struct st_dir *d, const char *path)
 	rk_assert(dash != NULL);
 	if (snprintf(to, sizeof to, "%.*s-stray", (int)(dash - path), path) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_path_rename(d->env, path, to);
-	if (err != RK_OK)
+	/* Nothing is removed from it under its new name, so the removal of its other files must be durable first. */
+	enum rk_err err = rk_dir_sync(d->env, path);
+	if (err != RK_OK || (err = rk_path_rename(d->env, path, to)) != RK_OK)
 		return err;
 	rk_say(RK_WARN, "A deleted replica had records that were saved before a truncation. Its .cut files are kept in %s. "
 	    "Delete that folder when you no longer need them.", to);
