@@ -368,17 +368,48 @@ START_TEST(nor_does_one_with_a_damaged_segment)
 }
 END_TEST
 
-START_TEST(not_even_to_its_last_follower_in_step)
+/* One record completes a reassignment to broker 1 alone. */
+static void
+only_1_stays(bool elected)
 {
 	struct kp_partition_change_record r;
 
-	leader_finds_damage();
+
 	kp_defaults(&kp_partition_change_record_d, &r);
 	r.topic_id = part("t", 0)->topic->id;
 	r.partition_id = 0;
 	r.isr.at = r.replicas.at = (int32_t[]){ 1 };
 	r.isr.len = r.replicas.len = 1;
+	if (elected)
+		r.leader = 1;
 	committed(KP_PARTITION_CHANGE_RECORD, &r);
+}
+
+START_TEST(not_even_to_its_last_follower_in_step)
+{
+	leader_finds_damage();
+	only_1_stays(false);
+	run();
+	assert_kept();
+}
+END_TEST
+
+START_TEST(nor_to_one_that_has_just_left_the_isr)
+{
+	leader_finds_damage();
+	partition_is(1, 0, 1, only_1, 1, false);
+	only_1_stays(false);
+	run();
+	assert_kept();
+}
+END_TEST
+
+START_TEST(nor_to_the_leader_that_hands_over_to_it)
+{
+	partition_is(1, 0, 2, both, 2, true);
+	flow();
+	leader_finds_damage();
+	only_1_stays(true);
 	run();
 	assert_kept();
 }
@@ -606,6 +637,7 @@ main(void)
 		records_that_the_leader_has_deleted_on_purpose_go, records_that_an_unclean_leader_may_never_have_had_stay,
 		a_kafka_controller_may_have_forgotten_such_an_election, a_kafka_leader_proves_nothing,
 		nor_does_one_with_a_damaged_segment, not_even_to_its_last_follower_in_step,
+		nor_to_one_that_has_just_left_the_isr, nor_to_the_leader_that_hands_over_to_it,
 		nor_one_that_suspects_damage, nor_one_that_lacks_a_segment,
 		the_folder_of_an_earlier_topic_is_kept, so_is_one_that_the_manifest_does_not_list,
 		and_one_whose_files_were_replaced, and_an_incomplete_one, a_broken_log_is_left_to_the_next_start,

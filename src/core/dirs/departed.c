@@ -467,8 +467,8 @@ core_departed_response(struct core *c, const struct kp_offset_for_leader_epoch_r
 
 /* --- replicas that leave and return */
 
-/* A served fetch shows that the log is a prefix of the leader's. A leader knows the same of its followers. But a
- * follower does not know whether the leader's copy is intact, which matters if it was the only other one in sync. */
+/* A served fetch shows that the log is a prefix of the leader's. A leader knows the same of its followers. But neither
+ * knows whether another copy is intact, which matters if only one stays in sync. */
 bool
 core_departed_in_step(const struct core_partition *p, const struct kp_partition_record *r)
 {
@@ -476,12 +476,11 @@ core_departed_in_step(const struct core_partition *p, const struct kp_partition_
 	bool handed_over = r->partition_epoch - 1 == p->partition_epoch && r->leader_epoch - 1 == p->leader_epoch
 	    && r->leader_recovery_state == 0 && fork_epoch <= p->leader_epoch;
 
-	if (r->leader < 0 || core_epoch_outdated(p) || (r->leader_epoch != p->leader_epoch && !handed_over))
+	if (r->leader < 0 || r->isr.len < 2 || core_epoch_outdated(p) || (r->leader_epoch != p->leader_epoch && !handed_over))
 		return false;
 	if (p->leads)
 		return p->set != NULL && p->log != NULL && core_electable_end(p) >= rk_max(p->high, p->opened_end);
-	return p->follow != NULL && p->follow->status.start_epoch == p->leader_epoch
-	    && (r->isr.len >= 2 || !p->follow->electable);
+	return p->follow != NULL && p->follow->status.start_epoch == p->leader_epoch;
 }
 
 void

@@ -3,7 +3,7 @@
  * A replica that has left is deleted when the partition's leader is known to have its records. What the leader may
  * lack stays in a -stray folder. The metadata cannot show that, because it may have been rolled back, so the evidence
  * is always a comparison of the two logs. A replica that was replicating until it left has just had one. For any
- * other, and for the last follower that was in sync, the folder keeps its name and its account while this
+ * other, and whenever only one replica stays in sync, the folder keeps its name and its account while this
  * broker asks the leader, with OffsetForLeaderEpoch.
  *
  * All state is in memory. After a restart, the folder is found again and the question is repeated. */
