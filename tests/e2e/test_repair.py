@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from cluster import ROOKERY
+from cluster import ROOKERY, sh
 from command import Result, tool
 from health_lib import with_http
 from node import page
@@ -19,8 +19,15 @@ def metrics(c, *names):
     return [int(re.search(rf"^rookery_{name} (\d+)$", text, re.M)[1]) for name in names]
 
 
-def test_repair_and_balance(start_cluster, check):
-    c = start_cluster(["rookery"] * 5, with_http, roles={1: "controller", **dict.fromkeys(range(2, 6), "broker")}, flat=True,
+def test_repair_and_balance(start_cluster, scratch, check):
+    def prepare(c):
+        with_http(c)
+        Path(scratch, "disk").mkdir()
+        sh("mount", "-t", "tmpfs", "tmpfs", f"{scratch}/disk")  # balancing would avoid the machine's disk if that is 75% full
+        for m in c.members:
+            m.extra.append(f"log.dirs={scratch}/disk/{m.id}")
+
+    c = start_cluster(["rookery"] * 5, prepare, roles={1: "controller", **dict.fromkeys(range(2, 6), "broker")}, flat=True,
                       lines=["rookery.repair.delay.ms=500", "rookery.balance.enable=true"])
     lost = c[5]
 

@@ -292,6 +292,39 @@ START_TEST(only_a_repair_fills_a_broker_beyond_the_target)
 }
 END_TEST
 
+START_TEST(relief_does_not_crowd_a_rack)
+{
+	int32_t four[] = { 0, 1, 2, 3 }, planned[4];
+
+	brokers(5, 2);
+	given.balances = true;
+	add(0, 1, 2, 10 * GB);
+	even_part[0] = (struct meta_even_part){ .was = four, .at = planned, .had = 4, .want = 4, .bytes = 10 * GB };
+
+	broker[1].free_bytes = 150 * GB;
+	ck_assert_uint_eq(decide(), 0);
+	broker[4].rack = broker[1].rack;
+	ck_assert_uint_eq(decide(), 1);
+}
+END_TEST
+
+/* It would grow there, and be moved away again. */
+START_TEST(balancing_brings_no_empty_replica_to_a_broker_beyond_the_target)
+{
+	brokers(4, 0);
+	given.balances = true;
+	for (int i = 0; i < 40; i++)
+		add(0, 1, 2, 0);
+	ck_assert_uint_gt(decide(), 0);
+	broker[3].free_bytes = 240 * GB;
+	ck_assert(!meta_has_room(&broker[3], META_MOVE_BALANCE, 0));
+	ck_assert(meta_has_room(&broker[3], META_MOVE_REPAIR, 0));
+	decide();
+	for (int i = 0; i < 40; i++)
+		ck_assert(!meta_even_has(at[i], WIDE, 3));
+}
+END_TEST
+
 START_TEST(a_replica_must_fit_one_directory)
 {
 	brokers(4, 0);
@@ -363,6 +396,8 @@ main(void)
 	tcase_add_test(t, another_imbalance_must_last);
 	tcase_add_test(t, a_full_disk_is_relieved_beside_other_moves_and_flapping_brokers);
 	tcase_add_test(t, only_a_repair_fills_a_broker_beyond_the_target);
+	tcase_add_test(t, balancing_brings_no_empty_replica_to_a_broker_beyond_the_target);
+	tcase_add_test(t, relief_does_not_crowd_a_rack);
 	tcase_add_test(t, a_replica_must_fit_one_directory);
 	tcase_add_test(t, a_copy_that_stops_is_told_from_one_that_lags);
 	tcase_add_loop_test(t, a_cancellation_keeps_racks_and_then_copies, 0, rk_countof(cancelled));

@@ -25,7 +25,7 @@ bool
 meta_has_room(const struct meta_survey_broker *b, enum meta_move_reason reason, int64_t bytes)
 {
 	return b->reports && b->total_bytes > 0 && bytes <= b->replica_bytes_max
-	    && bytes <= room_below(b, reason == META_MOVE_REPAIR || bytes == 0 ? META_DISK_REPAIR : META_DISK_TARGET);
+	    && bytes <= room_below(b, reason == META_MOVE_REPAIR ? META_DISK_REPAIR : META_DISK_TARGET);
 }
 
 static void
@@ -71,7 +71,7 @@ describe_broker(const struct meta_survey *s, const struct meta_survey_broker *b,
 
 	*to = (struct meta_even_broker){ .rack = b->rack,
 		.usable = b->active && b->reports && b->total_bytes > 0 && !lacks_rack(s, b),
-		.full = !meta_has_room(b, META_MOVE_REPAIR, 0),
+		.full = room_below(b, percent) < 0,
 		.free_bytes = rk_max(room_below(b, percent), 0), .replica_bytes_max = b->replica_bytes_max,
 		.spare_bytes = b->total_bytes / 100 * (percent - META_DISK_TARGET) };
 	if (to->usable && high && !b->relieved && may_balance(s))

@@ -232,11 +232,26 @@ struct census {
 	bool movable[CL_NODES]; /* it has a replica with records that a broker with an almost empty disk could take */
 };
 
+/* The partition's replicas in the node's rack, without one. */
+static int32_t
+others_in_rack(const struct kp_partition_record *r, int32_t without, const struct cl_node *n)
+{
+	int32_t count = 0;
+
+	for (int32_t i = 0; i < r->replicas.len && mv.racks > 0; i++)
+		count += r->replicas.at[i] != without && cl_moves_rack(&mv.cl->node[r->replicas.at[i] - 1]) == cl_moves_rack(n);
+	return count;
+}
+
+/* Only the repair of a lost replica may spread a partition less evenly across its racks. */
 static bool
 has_replacement(const struct kp_partition_record *r, int32_t id)
 {
+	const struct cl_node *old = &mv.cl->node[id - 1];
+
 	for (const struct cl_node *n = mv.cl->node; n < mv.cl->node + mv.cl->nodes; n++)
-		if (n != mv.lost && mv_may_replace(r, id, n) && mv_percent(mv_disks_of(n)) < 50)
+		if (n != mv.lost && mv_may_replace(r, id, n) && mv_percent(mv_disks_of(n)) < 50
+		    && (old == mv.lost || others_in_rack(r, id, n) <= others_in_rack(r, id, old)))
 			return true;
 	return false;
 }
