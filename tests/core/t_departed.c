@@ -158,17 +158,46 @@ START_TEST(a_broker_that_was_down_deletes_it_on_the_leaders_word)
 }
 END_TEST
 
-START_TEST(it_waits_until_the_leader_has_a_follower_in_sync)
+static enum rk_err
+space_of_full_disk(struct rk_env *env, const char *path, struct rk_space *out)
 {
-	static const int32_t replicas[] = { 1, 3, 4 };
+	(void)env;
+	(void)path;
+	*out = (struct rk_space){ .total_bytes = INT64_C(100) << 30, .free_bytes = INT64_C(4) << 30 };
+	return RK_OK;
+}
+
+static const int32_t without_2[] = { 1, 3, 4 };
+
+static void
+waits_for_a_follower(void)
+{
 
 	other_stop();
 	repair();
-	replicas_are(1, 0, replicas, 3);
+	replicas_are(1, 0, without_2, 3);
 	other_start();
 	run();
 	assert_waits();
-	partition_is(1, 0, 1, replicas, 2, false);
+}
+
+START_TEST(it_waits_until_the_leader_has_a_follower_in_sync)
+{
+	waits_for_a_follower();
+	partition_is(1, 0, 1, without_2, 2, false);
+	run();
+	assert_deleted();
+}
+END_TEST
+
+START_TEST(or_until_its_disk_is_full)
+{
+	static struct rk_world world;
+
+	waits_for_a_follower();
+	world = *o.w.env.world;
+	world.space = space_of_full_disk;
+	o.w.env.world = &world;
 	run();
 	assert_deleted();
 }
@@ -629,7 +658,7 @@ main(void)
 {
 	const TTest *const all[] = { a_replica_in_step_is_deleted_without_a_request,
 		a_broker_that_was_down_deletes_it_on_the_leaders_word, it_waits_until_the_leader_has_a_follower_in_sync,
-		so_does_one_that_was_cut_off,
+		or_until_its_disk_is_full, so_does_one_that_was_cut_off,
 		it_waits_for_a_leader_through_a_stop_and_a_crash, after_a_crash_only_the_records_that_the_leader_lacks_stay,
 		a_full_disk_postpones_setting_those_records_aside, an_unclean_election_that_dropped_records_keeps_it,
 		also_on_a_broker_that_keeps_running, one_that_dropped_nothing_does_not,

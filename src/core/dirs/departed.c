@@ -12,6 +12,7 @@
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
 #include "src/core/replication/rollback.h"
+#include "src/meta/balance/decide.h"
 #include "storage/dir/deletion.h"
 #include "storage/dir/opening.h"
 #include "storage/manifest/check.h"
@@ -249,8 +250,17 @@ find_tip(struct departed *x, const struct st_epochs *epochs)
 	return x->tip.epoch >= 0 && x->tip.end > st_log_local_start(log);
 }
 
+static bool
+is_on_full_disk(const struct core_folder *f)
+{
+	struct rk_space s;
+
+	return rk_space_of(f->topic->core->env, st_dir_path(core_folder_dir(f)), &s) == RK_OK
+	    && meta_room_below(s.total_bytes, s.free_bytes, META_DISK_FULL) < 0;
+}
+
 /* A leader responds from its list of epochs, without reading its records. An in-sync follower has a second copy.
- * Waiting for a third could deadlock two full brokers that each need the other to catch up. */
+ * A full disk does not wait for one, because that follower may need this very space. */
 static bool
 find_leader(struct departed *x)
 {
@@ -262,7 +272,7 @@ find_leader(struct departed *x)
 	rk_arena_init(&arena, ARENA_MAX);
 	meta_view_begin(f->topic->core->image, &view);
 	bool led = meta_partition(&view, f->topic->id, f->index, &arena, &r) && r.leader >= 0
-	    && r.isr.len >= rk_min(r.replicas.len, 2);
+	    && (r.isr.len >= rk_min(r.replicas.len, 2) || is_on_full_disk(f));
 	meta_view_end(&view);
 	rk_arena_free(&arena);
 	x->leader = led ? r.leader : -1;
