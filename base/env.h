@@ -158,6 +158,8 @@ struct rk_world {
 	void (*files_sync_wait)(struct rk_file *const *, enum rk_err *, uint32_t count);         /* rk_files_sync_wait */
 	/* For jobs: reads as much of this range as exists into the page cache. Only a hint. */
 	void (*job_prefetch)(const char *path, uint64_t pos, uint32_t len);
+	/* The same for a pinned file. Reading the range then starts no readahead beyond it. May be NULL. */
+	void (*job_prefetch_file)(struct rk_file *, uint64_t pos, uint32_t len);
 
 	/* --- connections. The host reads whole frames and gives each to node_frame; it then reads no
 	 * further frame of that connection until conn_resume. */

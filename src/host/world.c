@@ -123,6 +123,7 @@ const struct rk_world host_world_calls = {
 	.work_wait = host_work_wait,
 	.files_sync_wait = host_files_sync_wait,
 	.job_prefetch = host_job_prefetch,
+	.job_prefetch_file = host_job_prefetch_file,
 	.frame_free = host_frame_free,
 	.conn_send = host_conn_send,
 	.conn_resume = host_conn_resume,

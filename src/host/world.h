@@ -218,6 +218,8 @@ enum rk_err host_file_write_device(struct rk_file *, uint64_t pos, const void *,
 bool host_file_take_error(struct rk_file *);
 enum rk_err host_file_rename(struct rk_file *, const char *to);
 void host_file_warm(struct rk_file *, uint64_t pos, uint32_t len);
+void host_job_prefetch_file(struct rk_file *, uint64_t pos, uint32_t len);
+void host_fd_prefetch(int fd, int64_t pos, int64_t end);
 /* Waits until these bytes are in the page cache. Any thread. */
 void host_fd_bring(int fd, uint64_t pos, uint64_t end);
 void host_file_bring(struct rk_file *, uint64_t pos, uint32_t len, rk_done *, void *arg);

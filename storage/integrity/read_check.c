@@ -12,6 +12,7 @@ enum {
 	HUNG_MS = 10000,        /* a check that takes longer no longer keeps others from being started */
 	SHORT_BYTES = 32 << 10, /* take less time to check than to pass to a worker and back */
 	WINDOW_BYTES = 64 << 10,
+	PREFETCH_BYTES = 192 << 10, /* from the start of the window; a commit waits for this much of each worker's reads */
 	RESULTS_MAX = 64,
 	LANES = 4,              /* for each directory */
 	CRC_FROM = 21,
@@ -37,6 +38,7 @@ struct check {
 	uint32_t size;     /* of the segment */
 	int64_t began_ms;
 	bool in_job;
+	bool exact;        /* it avoids the kernel's readahead */
 	bool located;      /* the first batch must have exactly the offset order.next */
 	struct st_order order;
 	struct st_epochs epochs;
@@ -45,10 +47,21 @@ struct check {
 
 struct window {
 	uint32_t from, have;
+	uint32_t prefetched; /* a worker has asked the disk for the bytes before it */
 	uint8_t bytes[WINDOW_BYTES];
 };
 
 /* --- the check */
+
+static void
+prefetch(const struct check *c, struct window *w, uint32_t end)
+{
+	const struct rk_world *world = c->file->env->world;
+
+	if (c->exact && end > w->prefetched && world->job_prefetch_file != NULL)
+		world->job_prefetch_file(c->file, w->prefetched, end - w->prefetched);
+	w->prefetched = (uint32_t)rk_max(w->prefetched, end);
+}
 
 /* Points to the bytes from pos on, of which at least need are in the window. The caller may want them up to end. */
 static enum rk_err
@@ -57,8 +70,9 @@ view(const struct check *c, struct window *w, uint32_t pos, uint32_t need, uint3
 	if ((uint64_t)pos + need > c->readable)
 		return RK_TRUNCATED;
 	if (pos < w->from || pos + need > w->from + w->have) {
-		int64_t wanted = rk_max(rk_max(end, c->stop), pos) + KP_BATCH_HEAD;
-		uint32_t len = (uint32_t)rk_min(rk_min(wanted, c->readable) - pos, WINDOW_BYTES);
+		uint32_t wanted = (uint32_t)rk_min(rk_max(rk_max(end, c->stop), pos) + KP_BATCH_HEAD, c->readable);
+		uint32_t len = (uint32_t)rk_min(wanted - pos, WINDOW_BYTES);
+		prefetch(c, w, (uint32_t)rk_min(wanted, (int64_t)pos + PREFETCH_BYTES));
 		enum rk_err err = c->in_job ? rk_job_read(c->file, pos, w->bytes, len) : rk_file_read(c->file, pos, w->bytes, len);
 		if (err != RK_OK)
 			return err;
@@ -112,6 +126,7 @@ run(struct check *c)
 	enum rk_err err = RK_OK;
 
 	w.from = w.have = 0;
+	w.prefetched = r->end;
 	/* Bytes after the segment's last offset are preallocated space. */
 	while (r->end < c->stop && (c->order.next < c->order.end || (c->located && r->end == r->pos))) {
 		if ((err = check_batch(c, &w, r->end, head, &r->fault)) != RK_OK)
@@ -277,6 +292,7 @@ start(struct st_log *l, struct st_segment *s, struct st_checked from, uint32_t b
 	*c = new_check(l, s, from, bytes, located);
 	c->in_job = true;
 	c->began_ms = rk_now(st_log_env(l));
+	c->exact = c->began_ms < l->hot->check.copied_until_ms;
 	c->readable = file_bytes(s);
 	st_epochs_copy(&c->epochs, &l->hot->epochs);
 	c->order.epochs = &c->epochs;
@@ -398,6 +414,13 @@ st_check_read(struct st_log *l, const struct st_place *p, struct st_check_reques
 			(void)start(l, s, r, wanted, false);
 	}
 	return q->bytes > 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
+}
+
+void
+st_log_note_copy(struct st_log *l)
+{
+	if (l->hot != NULL)
+		l->hot->check.copied_until_ms = rk_now(st_log_env(l)) + RETURN_MS;
 }
 
 /* --- appends */

@@ -21,6 +21,10 @@
 rk_must_use enum rk_err st_log_read_within(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
     bool at_least_one, int64_t *budget, struct rk_out *out);
 
+/* A paced copy is about to read. The disk is then asked for exactly the ranges that are checked. The kernel's readahead
+ * costs less CPU, but comes in bursts of megabytes at any pace, and commits would wait behind them. */
+void st_log_note_copy(struct st_log *);
+
 /* --- for storage */
 struct st_place;
 
@@ -33,6 +37,7 @@ struct st_check_log {
 		uint32_t pos, end;
 		int64_t until_ms;
 	} served[4];                /* the latest reads that a worker had checked, which may be of several readers */
+	int64_t copied_until_ms;    /* st_log_note_copy */
 	struct st_checked *checked; /* the results of recent checks */
 	uint32_t count, cap;
 };

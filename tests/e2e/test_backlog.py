@@ -1,9 +1,13 @@
 """Records that a worker has to check first are served as any others, also around the write buffers."""
+import ctypes
+import mmap
 import os
 import re
 import subprocess
 import time
 from pathlib import Path
+
+import pytest
 
 from cluster import ROOKERY
 from raw import Conn, batch, last_offset
@@ -38,6 +42,36 @@ def test_a_reader_follows_a_busy_partition_at_a_distance(start_node):
                 code, _, got = c.fetch("t", offset, max_bytes=250000)
                 assert code == 0 and len(records) <= len(got) <= 250000 and got[16:len(records)] == records[16:]
                 offset = last_offset(got) + 1
+
+
+def cached_bytes(file, start, end):
+    pages = ctypes.create_string_buffer((end - start) // mmap.PAGESIZE)
+    with mmap.mmap(file.fileno(), end - start, offset=start, access=mmap.ACCESS_COPY) as mapped:
+        assert ctypes.CDLL(None).mincore(ctypes.byref(ctypes.c_char.from_buffer(mapped)), ctypes.c_size_t(end - start), pages) == 0
+    return sum(page & 1 for page in pages.raw) * mmap.PAGESIZE
+
+
+def test_a_copy_causes_no_reads_beyond_its_next_step(start_cluster, connect, scratch):
+    """The kernel's readahead would delay commits in bursts, whatever the copy's pace."""
+    if subprocess.check_output(["stat", "-f", "-c", "%T", scratch], text=True).strip() not in ("ext2/ext3", "xfs"):
+        pytest.skip("it needs ext4 or XFS")
+    cluster, records = start_cluster(["rookery"] * 2, roles={1: "broker,controller", 2: "broker"}, flat=True), batch([os.urandom(40000)])
+    leader, follower = cluster.members
+    with connect(leader) as c:
+        assert c.create("t", configs=[("segment.bytes", str(8 << 20)), ("min.insync.replicas", "1")], assigned=[[1, 2]]) == 0
+        assert c.wait_leader("t", isr=2)
+        assert follower.term() == 0
+        assert all(c.produce("t", records)[0] == 0 for _ in range(250))
+    assert leader.term() == 0
+    assert leader.start(120)
+    with connect(leader) as c, open(Path(leader.data, "t-0", f"{0:020}.log"), "rb") as segment:
+        assert c.wait_leader("t")
+        os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        for offset in range((4 << 20) // len(records)):
+            wanted = [{"topic": "t", "partitions": [{"partition": 0, "fetch_offset": offset, "partition_max_bytes": len(records)}]}]
+            assert until(lambda: c.ask("fetch", 11, replica_id=2, max_bytes=1 << 20, min_bytes=1, max_wait_ms=500,
+                                       topics=wanted)["responses"][0]["partitions"][0]["records"], 30)[16:] == records[16:]
+        assert cached_bytes(segment, (4 << 20) + (128 << 10), 6 << 20) == 0
 
 
 def test_an_only_replica_with_a_damaged_end_takes_records_again_after_the_logged_step(start_node):

@@ -16,6 +16,7 @@
 #include "src/core/replication/replica.h"
 #include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
+#include "storage/integrity/read_check.h"
 #include "storage/integrity/stale.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
@@ -92,6 +93,8 @@ allowance(struct replica_fetch *r, struct core_feed *f)
 		int64_t step = core_pace_step(core_pace_of(f->at), &s->steps, rk_now(r->call->shared->env));
 		a.bytes = r->rests || r->copied >= step ? -1 : rk_min(a.bytes, step - r->copied);
 		a.check_budget = rk_min(step, r->max_bytes) - r->copy_checks;
+		if (f->at->log != NULL)
+			st_log_note_copy(f->at->log);
 	}
 	if (core_throttled_leader(f->at, s->replica))
 		a.bytes = -1;

@@ -409,6 +409,12 @@ host_job_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 	return error == 0 ? RK_OK : error < 0 ? RK_NOT_FOUND : RK_KAFKA_STORAGE_ERROR;
 }
 
+void
+host_job_prefetch_file(struct rk_file *file, uint64_t pos, uint32_t len)
+{
+	host_fd_prefetch(host_file_of(file)->fd, (int64_t)pos, (int64_t)(pos + len));
+}
+
 enum rk_err
 host_job_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t len)
 {
@@ -477,8 +483,7 @@ struct warm {
 	void *arg;
 };
 
-/* /dev/null takes the pages as they are: to read them would be a copy. readahead(2) asks for them one by one, and takes
- * longer than the disk. */
+/* /dev/null takes the pages as they are: to read them would be a copy. */
 void
 host_fd_bring(int fd, uint64_t pos, uint64_t end)
 {
@@ -497,9 +502,10 @@ run_bring(void *arg)
 {
 	enum { AROUND = 64 * 1024 }; /* a search in an index reads on nearby */
 	struct warm *g = arg;
-	uint64_t at = g->pos & ~(uint64_t)(AROUND - 1);
+	uint64_t at = g->pos & ~(uint64_t)(AROUND - 1), end = rk_max(at + AROUND, g->pos + g->len);
 
-	host_fd_bring(g->fd, at, rk_max(at + AROUND, g->pos + g->len));
+	host_fd_prefetch(g->fd, (int64_t)at, (int64_t)end); /* a miss would start the kernel's readahead: see read_check.h */
+	host_fd_bring(g->fd, at, end);
 }
 
 static void

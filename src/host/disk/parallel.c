@@ -53,6 +53,13 @@ host_work_wait(struct rk_env *e, rk_job *fn, void *args, size_t size, uint32_t c
 }
 
 void
+host_fd_prefetch(int fd, int64_t pos, int64_t end)
+{
+	for (int64_t at = pos; at < end; at += READ_AT_ONCE)
+		(void)posix_fadvise(fd, at, rk_min(READ_AT_ONCE, end - at), POSIX_FADV_WILLNEED);
+}
+
+void
 host_job_prefetch(const char *path, uint64_t pos, uint32_t len)
 {
 	struct stat st;
@@ -61,7 +68,6 @@ host_job_prefetch(const char *path, uint64_t pos, uint32_t len)
 
 	if (fd < 0)
 		return;
-	for (int64_t at = (int64_t)pos; at < end; at += READ_AT_ONCE)
-		(void)posix_fadvise(fd, at, rk_min(READ_AT_ONCE, end - at), POSIX_FADV_WILLNEED);
+	host_fd_prefetch(fd, (int64_t)pos, end);
 	close(fd);
 }

@@ -5,6 +5,7 @@
  * beside the memory pieces around them; for a long one cachestat (Linux 6.5) or a few probing reads tell.
  * What is cold is read by a worker first, and the connection goes on when it is there. While pieces
  * follow that cannot go in the same call the socket is corked, so that no half-filled packet leaves. */
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -219,21 +220,29 @@ is_warm(struct host_world *w, int fd, uint64_t pos, uint32_t len)
 }
 
 /* Reads what is there, for nothing: that alone is certain on every file system. */
-bool
-host_cold(struct rk_env *e, struct rk_file *file, uint64_t pos, uint32_t len)
+static bool
+would_wait(struct host_world *w, int fd, uint64_t pos, uint32_t len)
 {
-	struct host_world *w = host_of(e);
-
-	if (file == NULL || w->no_nowait || host_file_warm_fd(host_file_of(file)) != RK_OK)
-		return false;
 	for (uint32_t got = 0; got < len;) {
-		uint32_t most = (uint32_t)rk_min(len - got, HOST_SCRATCH);
-		ssize_t n = peek(w, host_file_of(file)->fd, pos + got, w->scratch, most, false);
+		ssize_t n = peek(w, fd, pos + got, w->scratch, (uint32_t)rk_min(len - got, HOST_SCRATCH), false);
 		if (n <= 0)
 			return n < 0 && errno == EAGAIN;
 		got += (uint32_t)n;
 	}
 	return false;
+}
+
+bool
+host_cold(struct rk_env *e, struct rk_file *file, uint64_t pos, uint32_t len)
+{
+	if (file == NULL || host_of(e)->no_nowait || host_file_warm_fd(host_file_of(file)) != RK_OK)
+		return false;
+	int fd = host_file_of(file)->fd;
+	/* One miss would start the kernel's readahead, which then continues with every read: see read_check.h. */
+	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+	bool cold = would_wait(host_of(e), fd, pos, len);
+	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_NORMAL);
+	return cold;
 }
 
 /* --- moving on */
