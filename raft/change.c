@@ -363,7 +363,7 @@ raft_poll_update(struct raft *r)
 		ask_leader(r, RAFT_UPDATE, r->self.key);
 		return true;
 	}
-	if (raft_is_voter(r) || !r->conf.auto_join || raft_set_now(r)->version < 1 || !r->has_fetched)
+	if (raft_is_voter(r) || r->was_voter || !r->conf.auto_join || raft_set_now(r)->version < 1 || !r->has_fetched)
 		return false;
 	const struct raft_voter *old = raft_voter_by_id(r, r->self.key.id);
 	if (old != NULL) /* this node with a directory it has lost */

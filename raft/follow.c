@@ -212,6 +212,7 @@ agreed(struct raft *r, const struct raft_msg *m)
 	if (m->hw >= 0) {
 		r->hw = rk_max(r->hw, rk_min(r->log_end, m->hw));
 		r->hw_known = true;
+		raft_note_commit(r, m->hw);
 	}
 	rk_assert(r->hw >= hw && r->hw <= r->log_end);
 }

@@ -22,6 +22,7 @@ void raft_restart(struct raft *, struct raft_snap, const struct raft_change *);
 void raft_broken(struct raft *, const char *why);
 
 bool raft_may_stand(const struct raft *);
+void raft_note_commit(struct raft *, int64_t leader_hw);
 void raft_stand_in(struct raft *); /* lets an intact observer of a dynamic quorum start one election */
 bool raft_same(struct raft_key, struct raft_key);
 bool raft_fits(struct raft_key voter, struct raft_key); /* dir zero in voter: any */

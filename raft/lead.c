@@ -181,6 +181,7 @@ raft_advance(struct raft *r)
 	rk_assert(e <= r->log_end);
 	r->hw = rk_max(r->hw, e);
 	r->hw_known = true;
+	raft_note_commit(r, r->hw);
 	rk_assert(r->hw > r->epoch_start && r->hw <= r->log_end);
 }
 

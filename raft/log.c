@@ -89,6 +89,14 @@ raft_is_voter(const struct raft *r)
 	return r->can_vote && raft_place(&raft_set_now(r)->voters, r->self.key) >= 0;
 }
 
+/* A process that was a voter does not join by itself again, because its removal was intended. Only a committed set
+ * that is the leader's latest counts: an addition can be truncated, and a log that is behind shows old sets. */
+void
+raft_note_commit(struct raft *r, int64_t leader_hw)
+{
+	r->was_voter |= raft_is_voter(r) && raft_set_now(r)->offset < leader_hw && leader_hw <= r->log_end;
+}
+
 /* A voter may; and who was one until a removal that is not known to be committed: it may be the only one
  * that has that record, and then nobody else can be elected and no majority without it is possible. It needs
  * the votes of the set in force, and leads until the removal is committed (Raft, dissertation, 4.2.2). */

@@ -319,6 +319,7 @@ struct raft {
 	bool lost;                   /* Candidate: it cannot win any more, and the next try has its moment */
 	int64_t yield_until_ms;      /* see awaits_longer_log. INT64_MAX: not begun */
 	bool has_fetched, updated;
+	bool was_voter;              /* since this process started; see raft_note_commit */
 	bool caught_up;              /* Follower: a fetch has reached the end of this leader's log */
 	bool leader_dead;            /* Follower: the leader's process is not running, or is silent */
 	bool leader_left;            /* Follower: the leader has said that it leaves (EndQuorumEpoch) */

@@ -964,6 +964,53 @@ START_TEST(a_controller_that_may_joins_by_itself)
 }
 END_TEST
 
+/* Voter 2 gets two records from leader 3, each with that high watermark. The second removes it. */
+static void
+fetch_own_removal(int64_t first_hw, int64_t second_hw)
+{
+	struct raft_change c = { -1, 1, &three };
+	now = 1000;
+	struct raft_start s = node(2, &three, &c);
+	s.conf.auto_join = true;
+	raft_init(&r, &s);
+	at(now);
+	recv_msg((struct raft_msg){ .kind = RAFT_BEGIN, .call = 9, .epoch = 5, .leader = 3, .voter = r.self.key });
+	struct raft_voters two = three;
+	two.voter[1] = two.voter[2];
+	two.count = 2;
+	for (uint32_t i = 0; i < 2; i++) {
+		struct raft_msg m = reply_to(until_asked(RAFT_FETCH, 3));
+		struct raft_batches b = { .handle = 1, .base = i, .end = i + 1, .runs = 1, .run = { { 5, i } }, .changes = i,
+			.change = { { i, -1, &two } } };
+		m.leader = 3;
+		m.hw = i == 0 ? first_hw : second_hw;
+		m.got = &b;
+		recv_msg(m);
+		flushed();
+	}
+	ck_assert(r.role == RAFT_FOLLOWER && !raft_is_voter(&r));
+}
+
+START_TEST(a_removed_voter_does_not_join_again)
+{
+	fetch_own_removal(1, 2);
+	for (int64_t end = now + 10000; now < end;) {
+		struct raft_msg f = *until_asked(RAFT_FETCH, 3);
+		at(now + 100);
+		ck_assert_ptr_null(sent(RAFT_ADD, 3));
+		got(&f, r.log_end, r.log_end, 5, -1);
+		ck_assert_ptr_null(sent(RAFT_ADD, 3));
+	}
+}
+END_TEST
+
+START_TEST(a_controller_that_replays_its_removal_joins)
+{
+	fetch_own_removal(2, 2);
+	until_asked(RAFT_ADD, 3);
+}
+END_TEST
+
 START_TEST(a_leader_describes_who_has_what)
 {
 	struct raft_row row;
@@ -1221,7 +1268,8 @@ main(void)
 		static_voters_are_upgraded_when_all_have_told_who_they_are,
 		a_voter_that_moved_tells_the_leader_and_is_answered_at_once,
 		a_follower_at_another_address_tells_the_leader_each_fetch_timeout,
-		a_controller_that_may_joins_by_itself, a_leader_describes_who_has_what,
+		a_controller_that_may_joins_by_itself, a_removed_voter_does_not_join_again,
+		a_controller_that_replays_its_removal_joins, a_leader_describes_who_has_what,
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
 		a_hint_ends_an_observers_search_for_the_leader, a_hinted_leader_is_found_at_its_new_address,

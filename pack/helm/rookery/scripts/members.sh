@@ -82,7 +82,7 @@ retire_absent_nodes() {
 }
 
 # Gives this node a vote if it is a controller, and otherwise removes one that it had. With the server's own
-# controller.quorum.auto.join.enable, a controller that is being retired would join again.
+# controller.quorum.auto.join.enable, a controller that is being retired would join again after a restart.
 settle_vote() {
 	local quorum member reason config=/tmp/controller.properties
 	printf '%s\n' "node.id=$node_id" "process.roles=$KAFKA_PROCESS_ROLES" "log.dirs=$log_dir" "listeners=$KAFKA_LISTENERS" \
