@@ -238,7 +238,7 @@ check(struct cmd_server *s, bool test)
 	if (!cmd_given(s->a, "env"))
 		return cmd_server_check(s, test);
 	bool is_new = cmd_server_is_new(s);
-	if (!cmd_volume_check(s->conf) || !cmd_server_is_lone_broker(s, is_new, test))
+	if (!cmd_volume_check(s->conf, is_new) || !cmd_server_is_lone_broker(s, is_new, test))
 		return 1;
 	if (!is_new)
 		return cmd_server_check(s, test) || cmd_server_same_cluster(s);

@@ -143,21 +143,6 @@ cmd_server_is_new(const struct cmd_server *s)
 	return cmd_volume_is_empty(s->conf->metadata_dir);
 }
 
-/* Whether the directory can be written, or be made. */
-static bool
-can_format(struct cmd_server *s, const char *dir)
-{
-	char *at = (char *)rk_arena_str(&s->arena, rk_str_of(dir)).at, *slash;
-
-	while (access(at, F_OK) != 0 && errno == ENOENT && (slash = strrchr(at, '/')) != NULL && at[1] != 0)
-		slash[slash == at] = 0;
-	if (access(at, W_OK | X_OK) == 0)
-		return true;
-	rk_say(RK_ERROR, "directory %s cannot be written by user %u: %s. Mount a volume on %s that belongs to this user",
-	    at, (unsigned)geteuid(), strerror(errno), dir);
-	return false;
-}
-
 /* The name of the variable that has the cluster ID. */
 static const char *
 cluster_variable(const struct cmd_server *s)
@@ -229,9 +214,6 @@ cmd_server_format(struct cmd_server *s, bool really)
 	char **argv = rk_arena_get(&s->arena, words + s->vars.scrams + 5, sizeof *argv);
 	int argc = 0;
 
-	for (uint32_t i = 0; i <= s->conf->dirs.count; i++)
-		if (!can_format(s, i < s->conf->dirs.count ? s->conf->dirs.at[i] : s->conf->metadata_dir))
-			return 1;
 	if (more == NULL && s->conf->is_controller && s->conf->voter_count == 0) {
 		rk_say(RK_ERROR, "a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS or, for a dynamic quorum, ROOKERY_FORMAT "
 		    "with --initial-controllers (the same on all), --no-initial-controllers (to join) or --standalone (a sole one)");

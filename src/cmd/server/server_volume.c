@@ -34,7 +34,7 @@ is_formatted(const char *dir)
 }
 
 static bool
-is_bitnami_mounted(int access_mode)
+is_mounted(const char *dir, int access_mode)
 {
 	FILE *mounts = setmntent("/proc/self/mounts", "re");
 	bool found = false;
@@ -42,10 +42,16 @@ is_bitnami_mounted(int access_mode)
 	if (mounts == NULL)
 		return false;
 	for (const struct mntent *m; !found && (m = getmntent(mounts)) != NULL;)
-		found = (strcmp(m->mnt_dir, "/bitnami") == 0 || strcmp(m->mnt_dir, "/bitnami/kafka") == 0
-		    || strcmp(m->mnt_dir, CMD_BITNAMI_DATA) == 0) && access(m->mnt_dir, access_mode) == 0;
+		found = strcmp(m->mnt_dir, dir) == 0 && access(dir, access_mode) == 0;
 	endmntent(mounts);
 	return found;
+}
+
+static bool
+is_bitnami_mounted(int access_mode)
+{
+	return is_mounted("/bitnami", access_mode) || is_mounted("/bitnami/kafka", access_mode)
+	    || is_mounted(CMD_BITNAMI_DATA, access_mode);
 }
 
 const char *
@@ -93,25 +99,65 @@ is_used(const struct conf *c, const char *dir)
 	return is_same_dir(c->metadata_dir, dir);
 }
 
-bool
-cmd_volume_check(const struct conf *c)
+static bool
+has_dir_below(const struct conf *c, const char *top)
 {
-	static const char *const written[] = {CMD_BITNAMI_DATA "/__cluster_metadata-0", CMD_BITNAMI_DATA, "/bitnami/kafka",
-	    "/bitnami"};
+	size_t len = strlen(top);
+
+	for (uint32_t i = 0; i <= c->dirs.count; i++) {
+		const char *dir = i < c->dirs.count ? c->dirs.at[i] : c->metadata_dir;
+		if (strncmp(dir, top, len) == 0 && (dir[len] == '/' || dir[len] == 0))
+			return true;
+	}
+	return false;
+}
+
+/* Whether the directory can be written, or be made. Otherwise it logs the cure, which depends on the owner. */
+static bool
+is_writable(const char *dir)
+{
+	unsigned user = (unsigned)geteuid();
+	char at[PATH_MAX], *slash;
+	struct stat st, root;
+
+	snprintf(at, sizeof at, "%s", dir);
+	while (access(at, F_OK) != 0 && (errno == ENOENT || errno == EACCES)
+	    && (slash = strrchr(at, '/')) != NULL && at[1] != 0)
+		slash[slash == at] = 0;
+	if (access(at, W_OK | X_OK) == 0)
+		return true;
+	int error = errno;
+	if (error != EACCES || stat(at, &st) != 0 || st.st_uid == user
+	    || (stat("/", &root) == 0 && root.st_dev == st.st_dev))
+		rk_say(RK_ERROR, "directory %s cannot be written by user %u: %s. Mount a volume on %s that this user can write",
+		    at, user, strerror(error), dir);
+	else
+		rk_say(RK_ERROR, "directory %s cannot be written by user %u, because it belongs to %s. Run chown -R %u on the "
+		    "volume's directory on the host, or run the container as the owner (user: \"%u\"). No file was changed", at,
+		    user, st.st_uid == 0 ? "root, like any directory that a container engine creates for a mount" : "another user",
+		    user, (unsigned)st.st_uid);
+	return false;
+}
+
+bool
+cmd_volume_check(const struct conf *c, bool is_new)
+{
+	/* Where the images of Bitnami, wurstmeister and Debezium have their volumes. */
+	static const char *const volumes[] = {"/bitnami", "/bitnami/kafka", CMD_BITNAMI_DATA, "/kafka", "/kafka/data"};
 
 	for (uint32_t i = 0; i < rk_countof(places); i++)
 		if (is_formatted(places[i]) && !is_used(c, places[i]))
 			rk_say(RK_WARN, "%s holds a node's data, but this node uses %s. To use that data, set KAFKA_LOG_DIRS=%s",
 			    places[i], c->metadata_dir, places[i]);
-	for (uint32_t i = 0; strcmp(c->metadata_dir, CMD_BITNAMI_DATA) == 0 && i < rk_countof(written); i++) {
-		if (access(written[i], W_OK) == 0)
-			break;
-		if (errno != EACCES)
-			continue;
-		rk_say(RK_ERROR, "directory %s cannot be written by user %u. Bitnami's image runs as user 1001: run the container "
-		    "as the volume's owner (user: \"1001\"), or change the owner with chown -R. No file was changed",
-		    written[i], (unsigned)geteuid());
-		return false;
-	}
-	return true;
+	for (uint32_t i = 0; i < rk_countof(volumes); i++)
+		if (!has_dir_below(c, volumes[i]) && is_mounted(volumes[i], F_OK))
+			rk_say(RK_WARN, "the volume on %s gets no data, because this node uses %s. To keep the data on that volume, "
+			    "mount it there instead", volumes[i], c->metadata_dir);
+	for (uint32_t i = 0; is_new && i < c->dirs.count; i++)
+		if (!is_writable(c->dirs.at[i]))
+			return false;
+	/* Bitnami's user may own the data, in a directory that this user can write. */
+	if (strcmp(c->metadata_dir, CMD_BITNAMI_DATA) == 0)
+		return is_writable(CMD_BITNAMI_DATA "/__cluster_metadata-0");
+	return !is_new || is_writable(c->metadata_dir);
 }

@@ -13,6 +13,7 @@ const char *cmd_volume_usual_dir(void);
 const char *cmd_volume_data_dir(bool bitnami);
 /* The server.properties that is mounted for Bitnami's image, or NULL. */
 const char *cmd_volume_bitnami_file(void);
-/* Warns of data that the node will not use. False, after logging the fix, if Bitnami's volume is not writable. */
-bool cmd_volume_check(const struct conf *);
+/* Warns of data and volumes that the node will not use. False, after logging the fix, if a new node's directories or
+ * Bitnami's volume cannot be written. */
+bool cmd_volume_check(const struct conf *, bool is_new);
 #endif

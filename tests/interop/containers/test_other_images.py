@@ -112,6 +112,18 @@ def test_volume_of_another_user(start, check):
     check("a damaged volume is not formatted", start(variables, {"/bitnami": "v"}, user=1001).refused("/bitnami/kafka/data"))
 
 
+def test_volume_of_root(start, check):
+    os.mkdir("v")
+    for variables, path in ({}, DATA), (BITNAMI, "/bitnami/kafka"), ({"KAFKA_LOG_DIRS": "/kafka/logs"}, "/kafka"):
+        node = start(variables, {path: "v"})
+        check(f"the owner of {path} and both cures are named", node.refused("belongs to root") and node.refused("chown -R 1000 ") and node.refused('user: "0"'))
+    for path in "/kafka", "/bitnami":
+        node = start({}, {path: "v"}).ready()
+        check(f"an unused volume on {path} is named", f"the volume on {path} gets no data" in node.output() and node.stop(60) == 0)
+    check.equal("nothing is written", files("v"), {})
+    check("root can use the volume", "gets no data" not in start({"KAFKA_LOG_DIRS": "/kafka/logs"}, {"/kafka": "v"}, user=0).ready().output())
+
+
 @pytest.mark.parametrize("path", [DATA, "/tmp/kafka-logs"])
 def test_existing_data_stays_in_place(start, check, path):
     node = start({"KAFKA_CFG_NUM_PARTITIONS": 2}, {path: "v"}).ready()
