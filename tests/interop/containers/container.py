@@ -3,6 +3,7 @@
 The process is number 1 of its PID namespace, has no privileges, and has a read-only root with only the programs of the
 image. Each Sandbox is a network namespace on a bridge. All addresses are in 127.0.0.0/8, so no packet can leave.
 """
+import contextlib
 import itertools
 import os
 import shutil
@@ -145,7 +146,8 @@ class Container:
 
     def signal(self, number):
         if self.running():
-            os.kill(self.pid, number)
+            with contextlib.suppress(ProcessLookupError):  # it has just exited, and its launcher has not yet
+                os.kill(self.pid, number)
 
     def stop(self, seconds):
         """SIGTERM, and SIGKILL after that time. Returns the exit status."""
