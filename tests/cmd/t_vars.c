@@ -248,6 +248,11 @@ START_TEST(variables_of_zookeeper_mode_keep_their_meaning)
 	ck_assert_str_eq(vars.zookeeper.value, "z:1");
 	ck_assert_str_eq(get("advertised.listeners"), "(not set)");
 	ck_assert_str_eq(get("broker.id"), "1");
+	static char authorizer[] = "KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer";
+	ck_assert(READ("ZOOKEEPER_CONNECT=z:1", authorizer));
+	ck_assert_str_eq(get("authorizer.class.name"), CONF_AUTHORIZER);
+	ck_assert(READ(authorizer));
+	ck_assert_str_ne(get("authorizer.class.name"), CONF_AUTHORIZER);
 	ck_assert(READ("KAFKA_ADVERTISED_HOST_NAME=a", "KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:2"));
 	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://a:2");
 	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:9093", "KAFKA_LISTENERS=PLAINTEXT://:9094"));

@@ -857,6 +857,20 @@ zookeeper_address(const struct cmd_vars *e)
 	return found;
 }
 
+/* The authorizers of ZooKeeper mode differ from KRaft's only in where they store the ACLs. */
+static void
+replace_zookeeper_authorizer(struct cmd_vars *e)
+{
+	struct cmd_setting *s = find(e, rk_lit("authorizer.class.name"));
+
+	if (s == NULL || (strcmp(s->value, "kafka.security.authorizer.AclAuthorizer") != 0
+	    && strcmp(s->value, "kafka.security.auth.SimpleAclAuthorizer") != 0))
+		return;
+	rk_say(RK_WARN, "%s: using " CONF_AUTHORIZER " instead of %s. ACLs that are stored in ZooKeeper do not apply.",
+	    s->variable, s->value);
+	s->value = CONF_AUTHORIZER;
+}
+
 /* What a cluster of one needs, and the variables have not said. True: it has added a listener to the given ones. */
 static bool
 fill_in_alone(struct cmd_vars *e)
@@ -871,6 +885,8 @@ fill_in_alone(struct cmd_vars *e)
 	}
 	e->alone = true;
 	e->zookeeper = zookeeper_address(e);
+	if (e->zookeeper.value != NULL)
+		replace_zookeeper_authorizer(e);
 	if (listeners == NULL) {
 		if (e->zookeeper.value == NULL) /* the images for ZooKeeper mode advertise the container's address */
 			set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
