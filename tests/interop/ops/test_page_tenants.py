@@ -23,11 +23,9 @@ def test_tenants(console):
     b.shot("tenants")
     b.click("#logout")
     log_in("alice", "hers")
-    b.follow("Tenants")
     shows("a member sees only its tenant", cells("tenants", "Prefix"), [["shop."]])
     b.click("#logout")
     log_in("eve", "hers")
-    b.follow("Tenants")
     shows("other users need a permission", lambda: b.text("#view"), lambda t: "DescribeConfigs on the cluster" in t)
     ends_well(nodes[0])
     for node in nodes:
