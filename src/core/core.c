@@ -84,14 +84,14 @@ static void
 drop_partition(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core *c = core_of(p);
-	bool in_step = r != NULL && core_departed_in_step(p, r);
+	bool in_step = r != NULL && core_departed_in_step(p, r), was_copy = p->follow != NULL && !p->follow->electable;
 
 	core_cleaner_forget(p);
 	core_move_drop(p);
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
 	for (uint32_t d = 0; d < c->dirs; d++)
 		st_inventory_remove(c->dir[d], core_replica_id(p));
-	core_departed_take(p, r, in_step);
+	core_departed_take(p, r, in_step, was_copy);
 	core_cached_soon(c);
 	core_partition_free(p);
 }

@@ -190,15 +190,32 @@ START_TEST(it_waits_until_the_leader_has_a_follower_in_sync)
 }
 END_TEST
 
-START_TEST(or_until_its_disk_is_full)
+static void
+disk_fills(void)
 {
 	static struct rk_world world;
 
-	waits_for_a_follower();
 	world = *o.w.env.world;
 	world.space = space_of_full_disk;
 	o.w.env.world = &world;
 	run();
+}
+
+START_TEST(also_on_a_full_disk)
+{
+	waits_for_a_follower();
+	disk_fills();
+	assert_waits();
+}
+END_TEST
+
+START_TEST(but_an_unfinished_copy_frees_a_full_disk)
+{
+	partition_is(1, 0, 1, only_1, 1, false);
+	replicas_are(1, 0, without_2, 3);
+	run();
+	assert_waits();
+	disk_fills();
 	assert_deleted();
 }
 END_TEST
@@ -658,7 +675,7 @@ main(void)
 {
 	const TTest *const all[] = { a_replica_in_step_is_deleted_without_a_request,
 		a_broker_that_was_down_deletes_it_on_the_leaders_word, it_waits_until_the_leader_has_a_follower_in_sync,
-		or_until_its_disk_is_full, so_does_one_that_was_cut_off,
+		also_on_a_full_disk, but_an_unfinished_copy_frees_a_full_disk, so_does_one_that_was_cut_off,
 		it_waits_for_a_leader_through_a_stop_and_a_crash, after_a_crash_only_the_records_that_the_leader_lacks_stay,
 		a_full_disk_postpones_setting_those_records_aside, an_unclean_election_that_dropped_records_keeps_it,
 		also_on_a_broker_that_keeps_running, one_that_dropped_nothing_does_not,

@@ -27,6 +27,7 @@ struct departed { /* a replica that waits for its leader's answer */
 	struct core_folder folder;
 	int64_t high;
 	int64_t earlier_end; /* records below it are from an earlier process */
+	bool was_copy;       /* this process saw it leave while it was catching up */
 	int32_t epoch_max;  /* the leader has none of its later epochs */
 	struct kp_tip tip;  /* of the records up to that epoch */
 	int32_t leader, leader_epoch;
@@ -160,13 +161,14 @@ rest(struct core_departures *s, struct departed *x)
 }
 
 static void
-add(struct core_folder f, int64_t high, int64_t earlier_end)
+add(struct core_folder f, int64_t high, int64_t earlier_end, bool was_copy)
 {
 	struct core_departures *s = f.topic->core->departures;
 	struct departed *x = rk_new(struct departed);
 
 	rk_assert(find(f.topic, f.index) == NULL);
-	*x = (struct departed){ .folder = f, .high = high, .earlier_end = earlier_end, .epoch_max = INT32_MAX };
+	*x = (struct departed){ .folder = f, .high = high, .earlier_end = earlier_end, .epoch_max = INT32_MAX,
+		.was_copy = was_copy };
 	rk_map_add(&s->all, &x->node, hash_of(f.topic, f.index));
 	rk_list_add(&s->todo, &x->link);
 	schedule(s);
@@ -260,7 +262,7 @@ is_on_full_disk(const struct core_folder *f)
 }
 
 /* A leader responds from its list of epochs, without reading its records. An in-sync follower has a second copy.
- * A full disk does not wait for one, because that follower may need this very space. */
+ * Only an unfinished copy on a full disk does not wait for one, because that follower may need this very space. */
 static bool
 find_leader(struct departed *x)
 {
@@ -272,7 +274,7 @@ find_leader(struct departed *x)
 	rk_arena_init(&arena, ARENA_MAX);
 	meta_view_begin(f->topic->core->image, &view);
 	bool led = meta_partition(&view, f->topic->id, f->index, &arena, &r) && r.leader >= 0
-	    && (r.isr.len >= rk_min(r.replicas.len, 2) || is_on_full_disk(f));
+	    && (r.isr.len >= rk_min(r.replicas.len, 2) || (x->was_copy && is_on_full_disk(f)));
 	meta_view_end(&view);
 	rk_arena_free(&arena);
 	x->leader = led ? r.leader : -1;
@@ -494,7 +496,7 @@ core_departed_in_step(const struct core_partition *p, const struct kp_partition_
 }
 
 void
-core_departed_take(struct core_partition *p, const struct kp_partition_record *r, bool in_step)
+core_departed_take(struct core_partition *p, const struct kp_partition_record *r, bool in_step, bool was_copy)
 {
 	bool has_folder = p->log != NULL || p->found;
 	bool sound = !core_broken(p) && (p->log == NULL || !st_log_broken(p->log));
@@ -508,7 +510,7 @@ core_departed_take(struct core_partition *p, const struct kp_partition_record *r
 	if (queues)
 		queue_deletion(&f);
 	else if (sound)
-		add(f, p->high, p->opened_end);
+		add(f, p->high, p->opened_end, was_copy);
 	else
 		keep(&f, "its log is damaged");
 }
@@ -546,7 +548,7 @@ core_departed_found(struct core *c, uint8_t dir, const struct st_found *found)
 	} else if (exists && !found->future && is_own(&f) && find(f.topic, f.index) == NULL) {
 		st_import_segments(c->dir[dir], f.topic->name, f.index, &f.topic->rules);
 		st_inventory_add(c->dir[dir], (struct st_replica){ f.topic->name, f.topic->id, f.index });
-		add(f, rk_max(found->high, 0), 0);
+		add(f, rk_max(found->high, 0), 0, false);
 	} else {
 		rk_say(RK_WARN, "Found the stray partition %s/%.*s-%d: the cluster metadata does not assign it to this broker. "
 		    "Renaming its folder to end in -stray.", st_dir_path(c->dir[dir]), found->topic.len, found->topic.at, f.index);

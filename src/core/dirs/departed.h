@@ -27,7 +27,8 @@ void core_departed_response(struct core *, const struct kp_offset_for_leader_epo
 void core_departed_init(struct core *);
 /* Takes over the files of a partition that is about to be freed. r assigns it to other brokers; NULL: its topic is
  * deleted. in_step: the result of core_departed_in_step. */
-void core_departed_take(struct core_partition *, const struct kp_partition_record *r, bool in_step);
+void core_departed_take(struct core_partition *, const struct kp_partition_record *r, bool in_step,
+    bool was_copy /* a follower that was not electable */);
 /* Whether replication has shown that r's leader has the replica's committed records. Ask before it loses its role. */
 bool core_departed_in_step(const struct core_partition *, const struct kp_partition_record *r);
 /* At start: a folder of a partition that this broker has no replica of. */
